@@ -6,12 +6,13 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// Lazy pullers, and pulls that were given up, leave partial blobs in the store. Peers get their pieces
-// as they get those of complete blobs: from the store, without a pull. The core hears of such a blob
-// when somebody asks for it, and forgets it again.
+// Lazy pullers, and pulls that were given up, leave partial blobs in the store. Peers get their
+// pieces as they get those of complete blobs: from the store, without a pull. The core is told of
+// such a blob when a client or peer asks for it, and forgets it again later.
 
-// keepPartial closes the partial blob of a pull that has ended, and announces what stays of it.
-// Ranges of a blob that has run out of room do not stay: they could never be verified here.
+// keepPartial closes the partial blob of a pull that has ended, and announces the pieces that stay.
+// If the blob has run out of room, pieces that were fetched for ranges are deleted, because this
+// node could never verify them.
 func (x *Exchange) keepPartial(p *pull) {
 	partial, full := p.state.takePartial()
 	switch {

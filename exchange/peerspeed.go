@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// speedWindow is how much time of a peer's sending its speed is about.
+	// speedWindow is how much of a peer's recent sending time its speed is averaged over.
 	speedWindow = 30 * time.Second
-	// speedAge is when a speed that was not measured again is forgotten.
+	// speedAge is the age at which a speed is forgotten if it was not measured again.
 	speedAge = time.Hour
 )
 

@@ -23,16 +23,18 @@ import (
 const CallProtocol protocol.ID = "/meshd/call/1"
 
 const (
-	callMark  = 0xca // the first byte of a call, and the answer to it. Neither TLS nor HTTP begins so
-	maxAsking = 256  // requests for calls, and for forwarding, that are answered at a time
+	// callMark is the first byte of a call, and the answer to it. Neither TLS nor HTTP begins with
+	// this byte.
+	callMark  = 0xca
+	maxAsking = 256 // requests for calls, and for forwarding, that are answered at a time
 )
 
 // secret is chosen by the node that asks for a call or for forwarding.
 type secret [16]byte
 
-// callID is what the caller sends first: callMark, and the start of the secret's hash. So a peer
-// cannot choose what this node sends to an address. It is as long as the buffer of a socket, which
-// therefore holds no bytes that follow it.
+// callID is what the caller sends first: callMark, and the start of the secret's hash. The hash
+// keeps a peer from choosing the bytes that this node sends to an address. A callID is as long as
+// the buffer of a socket, so that buffer never holds bytes that follow the callID.
 type callID [16]byte
 
 func newSecret() (s secret) {
@@ -47,13 +49,15 @@ func (s secret) callID() (id callID) {
 	return id
 }
 
-// calls are the calls that this node expects at its data port.
+// calls are the calls that this node expects at its data port. A call is a connection that a peer
+// dials on request, because it cannot be dialed itself or because it is to be forwarded.
 type calls struct {
 	mu       sync.Mutex
 	expected map[callID]chan net.Conn // capacity 1; removed when its connection has come
 }
 
-// expect returns where the connection of a call will arrive. done closes one that was not taken.
+// expect returns the channel on which the connection of a call will arrive. done ends the wait, and
+// closes a connection that has arrived but was not taken.
 func (cs *calls) expect(id callID) (arrives <-chan net.Conn, done func()) {
 	ch := make(chan net.Conn, 1)
 	cs.mu.Lock()
@@ -74,7 +78,7 @@ func (cs *calls) expect(id callID) (arrives <-chan net.Conn, done func()) {
 	}
 }
 
-// deliver hands a connection to whoever expects it, and reports whether anybody did.
+// deliver hands a connection to the goroutine that expects it, and reports whether there was one.
 func (cs *calls) deliver(id callID, c net.Conn) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -139,8 +143,8 @@ func (p *Port) answerCallRequest(ctx context.Context, from peer.ID, stream io.Re
 	return p.called.put(ctx, c)
 }
 
-// call dials the data port of a member that expects it, at the addresses that this node would dial
-// for pieces.
+// call dials the data port of a member that expects the call. It uses the addresses that this node
+// would dial for pieces.
 func (p *Port) call(ctx context.Context, id peer.ID, s secret) (net.Conn, error) {
 	if !p.isMember(id) {
 		return nil, fmt.Errorf("peer %s is not connected or not allowed in the mesh", id)
@@ -163,7 +167,7 @@ func (p *Port) call(ctx context.Context, id peer.ID, s secret) (net.Conn, error)
 	return c, err
 }
 
-// ring begins a call, and waits until the other end has picked up.
+// ring sends the callID on a new connection, and waits until the other end confirms it.
 func ring(c net.Conn, id callID) error {
 	if _, err := c.Write(id[:]); err != nil {
 		return err

@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	// maxPeerConns is how many connections a node makes at most to the data port of one peer, besides
-	// lines. It needs only one kind for each peer.
+	// maxPeerConns is how many connections a node makes at most to the data port of one peer, not
+	// counting lines. A node uses either lines or these connections for a peer, not both.
 	maxPeerConns   = 8
-	idleTimeout    = time.Minute // after which it closes one
+	idleTimeout    = time.Minute // after which a node closes an unused connection
 	readBufferSize = 16 << 10
 )
 
@@ -36,8 +36,8 @@ func (p *Port) Get(ctx context.Context, id peer.ID, path string, header http.Hea
 	return p.GetOn(ctx, id, 0, path, header)
 }
 
-// GetOn is Get on one of the lines to the peer, which the caller numbers from 1 to swarm.MaxLines.
-// With 0 the request has a connection for itself.
+// GetOn is like Get, but sends the request on one of the lines to the peer. The caller numbers them
+// from 1 to swarm.MaxLines. With 0 the request has a connection for itself.
 func (p *Port) GetOn(ctx context.Context, id peer.ID, line int, path string, header http.Header) (*http.Response, error) {
 	if t, ok := p.ticket(ctx, id); ok {
 		resp, err := p.getPlain(ctx, id, line, path, header, t)
@@ -54,9 +54,9 @@ func (p *Port) GetOn(ctx context.Context, id peer.ID, line int, path string, hea
 	return p.do(ctx, "https", id, line, path, header, nil)
 }
 
-// Greet sends a request that costs the peer next to nothing: for a piece of an empty blob, which
-// nobody has. Afterwards there is a connection for the next request. Greet waits for at most
-// greetTimeout. It does nothing if a third member would have to keep the connection open.
+// Greet opens a connection for the next request, or keeps one open. It requests a piece of the
+// empty blob, which no node has, so the request costs the peer almost nothing. Greet waits for at
+// most greetTimeout. It does nothing if a third member would have to keep the connection open.
 func (p *Port) Greet(ctx context.Context, id peer.ID, line int) error {
 	if p.isForwarded(id) {
 		return nil
@@ -81,7 +81,7 @@ func (p *Port) getPlain(ctx context.Context, id peer.ID, line int, path string, 
 	if err != nil || resp.StatusCode != http.StatusOK {
 		return resp, err
 	}
-	var att wire.Attestation // none: it follows a piece that is still arriving at the peer
+	var att wire.Attestation // stays empty if the piece is still arriving at the peer: it follows the piece
 	if wire.HasAttestation(resp.Header) {
 		att, err = wire.ParseAttestation(resp.Header)
 	}

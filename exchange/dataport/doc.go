@@ -31,16 +31,17 @@
 //	forward.go    both dial a third member, which joins the two connections
 //	openconns.go  Attend; connections end with the control connection to their peer
 //
-// Either way gives a bare connection, on which TLS or plaintext run from end to end as usual.
+// Both ways give a bare connection, on which TLS or plaintext run from end to end as usual.
 //
 //	/meshd/call/1     → secret (16 bytes)
 //	/meshd/forward/1  → secret, length of a peer id (1 byte), the id  ← 0xca: call now
 //	a call            → 0xca, 15 bytes of the secret's SHA-256        ← 0xca
 //
-// No request names an address. A node calls only where it would dial that member for pieces, and
-// sends nothing there that the member has chosen.
+// No request names an address. A node calls a member only at an address where it would dial that
+// member for pieces, and it sends no bytes there that the member has chosen.
 //
-// If a request is not acknowledged and a new connection answers first, the request is sent again.
+// If TCP does not acknowledge a request on a reused connection, and a new connection succeeds
+// first, the request is sent again.
 //
 // Only members that are connected over libp2p are answered. When there are too many connections,
 // one whose other end has not proved that it is a member is closed to make room.

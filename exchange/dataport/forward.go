@@ -47,7 +47,7 @@ func (p *Port) forwardVia(ctx context.Context, via, to peer.ID) (net.Conn, error
 		if _, err := stream.Write(append(append(s[:], byte(len(to))), to...)); err != nil {
 			return err
 		}
-		_, err := io.ReadFull(stream, make([]byte, 1)) // the member has the peer on the line
+		_, err := io.ReadFull(stream, make([]byte, 1)) // the peer has dialed the member, which now waits for this node
 		return err
 	})
 	if err != nil {
@@ -56,9 +56,9 @@ func (p *Port) forwardVia(ctx context.Context, via, to peer.ID) (net.Conn, error
 	return p.call(ctx, via, s)
 }
 
-// forwarder joins the connections of two members that cannot dial each other. Both dial this node:
-// if it dialed an address that one member names, and sent there what another one writes, the two
-// could use it to talk to any server.
+// forwarder joins the connections of two members that cannot dial each other. Both members dial
+// this node. If this node dialed an address that one member names, and sent there what the other
+// writes, the two could use it to talk to any server.
 type forwarder struct {
 	port  *Port
 	life  context.Context // ends all connections
@@ -102,7 +102,8 @@ func readForwardRequest(r io.Reader) (s secret, to peer.ID, err error) {
 	return secret(head[:]), peer.ID(id), err
 }
 
-// gather has the giver of pieces call this node, and then the taker, which has asked on stream.
+// gather first asks the sender of the pieces (giver) to dial this node, and then the receiver
+// (taker), whose request came on stream.
 func (f *forwarder) gather(ctx context.Context, s secret, to peer.ID, stream io.Writer) (taker, giver net.Conn, err error) {
 	if giver, err = f.port.askForCall(ctx, to); err != nil {
 		return nil, nil, err
@@ -130,7 +131,7 @@ func (f *forwarder) join(taker, giver net.Conn) {
 	copies.Wait()
 }
 
-// pass copies within the rate limits of this node, until that fails.
+// pass copies bytes within the rate limits of this node, until a read or write fails.
 func (f *forwarder) pass(ctx context.Context, to io.Writer, from io.Reader, size int) {
 	cfg, buf := &f.port.cfg, make([]byte, size)
 	for {

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxStrangers is how many connections there may be whose other end has not proved yet that it
-	// is a member, or a quarter of all connections if that is more. The other end has headerTimeout to
-	// prove it.
+	// maxStrangers limits the connections whose other end has not yet proved that it is a member.
+	// The limit is a quarter of all connections if that is more. The other end has headerTimeout
+	// for the proof.
 	maxStrangers = 256
 	// maxConnsOfPeer is how many connections one peer may have to this node. It is twice what a
 	// node opens, because connections from before the peer's restart may still be open.

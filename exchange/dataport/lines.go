@@ -16,9 +16,9 @@ import (
 	"github.com/meshd-project/meshd/internal/tcpstate"
 )
 
-// A line is a connection on which requests are sent without waiting for the answers to earlier ones
-// (pipelining, RFC 9112, section 9.3.2). So it stays full however far the peer is. Every release
-// answers such requests, in order. net/http cannot send them.
+// A line is a connection on which requests are sent without waiting for the responses to earlier
+// ones (pipelining, RFC 9112, section 9.3.2). So it stays busy however far away the peer is. Every
+// release answers such requests, in order. The client of net/http cannot send them.
 
 // lineKey names a line: the peer, the caller's number for it, and whether it is without TLS.
 type lineKey struct {
@@ -27,7 +27,7 @@ type lineKey struct {
 	plain  bool
 }
 
-// lines is the open lines.
+// lines is the set of open lines.
 type lines struct {
 	mu   sync.Mutex // guards open, and the fields users and idle of each line
 	open map[lineKey]*line
@@ -124,8 +124,9 @@ func (l *line) closeLocked() {
 	l.cancel()
 }
 
-// roundTrip sends a request and reads the head of its answer. first says that the request has
-// connected the line, so that a failure is its own.
+// roundTrip sends a request and reads the header of its response. first is true if this request has
+// dialed the line's connection. A failure is then not caused by an earlier request, and is not
+// retried.
 func (l *line) roundTrip(req *http.Request, dial func(context.Context, peer.ID) (net.Conn, error)) (resp *http.Response, first bool, err error) {
 	ctx := req.Context()
 	select {
@@ -145,7 +146,7 @@ func (l *line) roundTrip(req *http.Request, dial func(context.Context, peer.ID) 
 	conn := l.conn
 	<-l.sending
 	if err != nil {
-		select { // another try would come to the same line
+		select { // wait, because a retry before the line is closed would get the same line
 		case <-l.ended.Done():
 		case <-ctx.Done():
 		}
@@ -196,7 +197,8 @@ func growReceiveBuffer(conn net.Conn) {
 	tcpstate.SetWakeSize(bare, 1)
 }
 
-// closeAfter closes the line once an answer has been read; at once if that is nil.
+// closeAfter closes the line once the channel answer is closed, which means that a response has
+// been read. If answer is nil, it closes the line at once.
 func (l *line) closeAfter(answer <-chan struct{}) {
 	if answer == nil {
 		l.close()
@@ -238,8 +240,8 @@ func (l *line) receive(req *http.Request, done chan struct{}) (*http.Response, e
 	return resp, nil
 }
 
-// lineBody is the body of an answer on a line. At its end the next answer may be read. If it is closed
-// before, so is the line.
+// lineBody is the body of a response on a line. The next response may be read once this body has
+// been read to its end. Closing the body early closes the line.
 type lineBody struct {
 	io.Reader
 	ctx    context.Context

@@ -15,7 +15,8 @@ func (p *Port) Serve() error {
 	return p.server.Serve(&listener{p.cfg.Transport, p})
 }
 
-// listener accepts connections for net/http, waiting while members have all that are allowed.
+// listener accepts connections for net/http. It waits while members hold all connections that are
+// allowed.
 type listener struct {
 	net.Listener
 	port *Port

@@ -22,8 +22,8 @@ import (
 // and tells the kernel to wake it only when the bytes that its caller asks for are there.
 
 const (
-	// maxWait is for how long a read waits for all the bytes that it asks for. Then it takes what has
-	// arrived, so that a peer that trickles is seen to make progress.
+	// maxWait is how long a read waits for all the bytes that it asks for. It then takes what has
+	// arrived, so that a very slow peer is still seen to make progress.
 	maxWait = swarm.ProgressInterval / 2
 	// bulkTime is for how long a body may wait for whole chunks. It ends well before the first
 	// report of progress, so a slow peer gets credit for what it has sent.
@@ -40,7 +40,7 @@ type expectation struct {
 }
 
 // wakeAt returns how many bytes the socket should wait for, and until when. A zero time sets no
-// limit. It never asks for more bytes than the peer has to send to meet the expectation.
+// limit. The result never exceeds the number of bytes that the peer must send to fill the read.
 func (e expectation) wakeAt(now time.Time, current record) (bytes int, until time.Time) {
 	least, all := 1, e.bytes
 	if e.encrypted {
@@ -53,8 +53,9 @@ func (e expectation) wakeAt(now time.Time, current record) (bytes int, until tim
 	return all, e.until
 }
 
-// receiver is a TCP connection, below TLS, on which this node asks for pieces. It has a buffer only
-// while that holds bytes. One goroutine reads at a time, and nobody else sets a read deadline.
+// receiver is a TCP connection, below TLS, on which this node asks for pieces. It holds a buffer
+// only while there are unread bytes. One goroutine reads at a time, and only the receiver itself
+// sets read deadlines.
 type receiver struct {
 	net.Conn
 	raw      syscall.RawConn
@@ -141,7 +142,7 @@ func (r *receiver) prepareWait() {
 	}
 }
 
-// fill waits for bytes without a buffer, and then reads as many as a buffer holds.
+// fill waits until the socket has bytes, and only then takes a buffer and reads as many as fit.
 func (r *receiver) fill() error {
 	var n int
 	var failed error
@@ -202,7 +203,8 @@ func newBody(resp *http.Response, conn net.Conn) io.ReadCloser {
 }
 
 func (b *body) Read(p []byte) (int, error) {
-	// The last byte hands the connection to the next response, so it is read without an expectation.
+	// Reading the last byte frees the connection for the next response, so that read must not leave
+	// an expectation on it.
 	if b.left > 1 {
 		b.from.expect(b.expectation(len(p)))
 		defer b.from.expect(expectation{})

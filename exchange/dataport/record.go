@@ -39,7 +39,8 @@ func (r *record) advance(p []byte) {
 	}
 }
 
-// missing returns how many bytes the record lacks. Until its header is complete, only that counts.
+// missing returns how many bytes the record lacks. While the header is incomplete, it returns only
+// what the header lacks.
 func (r *record) missing() int {
 	if r.got < recordHeader {
 		return recordHeader - r.got

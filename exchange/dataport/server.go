@@ -27,10 +27,11 @@ type Request struct {
 	Peer   peer.ID
 	Digest digest.Digest
 	Piece  swarm.PieceIndex
-	// InBlocks: the requester lacks the blocks from FirstBlock on, and takes them as they come.
+	// InBlocks is true if the requester lacks the blocks from FirstBlock on, and takes them as they
+	// come.
 	InBlocks   bool
 	FirstBlock int
-	// WantsCheckpoints: the requester understands a response with Piece.Checkpoints.
+	// WantsCheckpoints is true if the requester understands a response with Piece.Checkpoints.
 	WantsCheckpoints bool
 
 	port   *Port

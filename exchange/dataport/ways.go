@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// wayDelay is how long a way to a peer is tried alone before the next one is tried too.
+	// wayDelay is how long one way to a peer is tried before the next way is tried in parallel.
 	wayDelay = 250 * time.Millisecond
 	// wayLife is how long a way that has worked is tried first. Then a better one gets a chance.
 	wayLife = 5 * time.Minute
@@ -45,14 +45,15 @@ const (
 	byForward way = "forward"   // both dial a third member (forward.go)
 )
 
-// knownWay is the way that has led to a peer.
+// knownWay is the way by which a peer was last reached, and until when it is tried first.
 type knownWay struct {
 	way   way
 	until time.Time
 }
 
-// dial returns a connection to a peer for plaintext. Nothing on it proves who is at the other end
-// before a request is sent, so it takes a way that a TLS handshake has proved right.
+// dial returns a connection to a peer for plaintext. Such a connection does not prove who is at the
+// other end before a request is sent. So if there are several ways, dial takes one on which a TLS
+// handshake has reached the right peer.
 func (p *Port) dial(ctx context.Context, id peer.ID) (net.Conn, error) {
 	ways, err := p.waysTo(id)
 	if err != nil {
@@ -76,8 +77,8 @@ func (p *Port) dial(ctx context.Context, id peer.ID) (net.Conn, error) {
 	return newReceiver(c), nil
 }
 
-// dialTLS returns a connection with a peer at the other end, by the first way that leads there. An
-// address may lead to another host, because private networks use the same ones.
+// dialTLS returns a TLS connection to a peer, by the first way that reaches that peer. An address
+// may lead to another host, because different private networks use the same addresses.
 func (p *Port) dialTLS(ctx context.Context, id peer.ID) (net.Conn, error) {
 	ways, err := p.waysTo(id)
 	if err != nil {

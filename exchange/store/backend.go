@@ -9,8 +9,9 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// Keeper stores complete blobs under their names. All methods may be called from any goroutine.
-// Callers do not retry: a backend that needs retries does them itself. Errors name the blob.
+// Keeper is a storage backend for complete blobs, such as a bucket. It has nothing to do with
+// keep.Keeper, which keeps images on a host. All methods may be called from any goroutine. Callers
+// do not retry: a backend that needs retries does them itself. Errors name the blob.
 type Keeper interface {
 	// Open opens a blob for reading. It returns ErrNotFound if the backend does not have the whole
 	// blob. Callers verify what they read: neither the Outline nor the bytes of a backend are

@@ -14,8 +14,9 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// The mtime of a sidecar and the useLog record when a blob was last used, so that a restart does not
-// change the order of eviction. stampUseEvery is how far they may be behind before a use updates them.
+// The mtime of a sidecar and the useLog record when a blob was last used, so that a restart does
+// not change the order of eviction. A use updates them only if they are more than stampUseEvery
+// behind.
 const stampUseEvery = time.Minute
 
 // Blob is an open complete blob. The store does not evict or delete it until Close.
@@ -193,7 +194,7 @@ func (b *Blob) ReadAt(p []byte, off int64) (int, error) {
 		err = ErrClosed
 	case errors.Is(err, ErrCorrupt):
 		b.s.retireDamaged(b.e, b.checks, err)
-	case b.e.retired.Load(): // the bytes may be from a peer by now, and a peer can forge a CRC
+	case b.e.retired.Load(): // a new pull may have written a peer's bytes here, and a peer can forge a CRC
 		n, err = 0, ErrCorrupt
 	}
 	if err != io.EOF {
@@ -247,9 +248,9 @@ func reopen(like interface{ Stat() (fs.FileInfo, error) }, names ...string) (*os
 	return nil, ErrNotFound
 }
 
-// Data reads a complete blob of at most limit bytes. Unlike Get it does not count as a use.
-// ErrNotFound if the store has nothing or only a part of the blob; ErrInvalid if it is larger than
-// limit, or is a File; ErrCorrupt if it is damaged.
+// Data reads a complete blob of at most limit bytes. Unlike Get it does not count as a use. It
+// returns ErrNotFound if the store has nothing or only a part of the blob, ErrInvalid if the blob
+// is larger than limit or is a File, and ErrCorrupt if it is damaged.
 func (s *Store) Data(d digest.Digest, limit int64) (data []byte, err error) {
 	defer describe("read", d, &err)
 	b, err := s.get(context.Background(), d, false)

@@ -14,13 +14,13 @@ import (
 )
 
 // The store deletes its copy of an unsynced blob as soon as the external directory has a verified
-// file of it, so that the copy never reaches the disk. But the other program may delete its file
-// right after unpacking it. So the store borrows the file: it keeps it open for externalMinAge, and
-// copies it back if it loses its name.
+// file of that blob, so that the copy never reaches the disk. But the other program may delete its
+// file right after unpacking it. So the store borrows the file: it keeps the file open for
+// externalMinAge, and copies it back if the other program deletes it.
 
 const (
-	// The store looks for the external files of unsynced blobs after each pause of borrowPause, and of
-	// borrowPauseEach for each such blob.
+	// The store pauses between two looks for the external files of unsynced blobs. The pause is
+	// borrowPause, plus borrowPauseEach for each such blob.
 	borrowPause     = 20 * time.Millisecond
 	borrowPauseEach = 2 * time.Millisecond
 	// maxBorrowed is how many files may be borrowed. Further blobs are left to syncExternal.
@@ -33,7 +33,7 @@ const descriptorDir = "/proc/self/fd/"
 // descriptorPath returns a name that opens a file again, also after it was deleted.
 func descriptorPath(f *os.File) string { return descriptorDir + strconv.Itoa(int(f.Fd())) }
 
-// runBorrowing calls borrowExternal while blobs wait for it, until ctx is done.
+// runBorrowing calls borrowExternal repeatedly while there are unsynced blobs, until ctx is done.
 func (s *Store) runBorrowing(ctx context.Context) {
 	if _, err := os.Stat(descriptorDir); err != nil {
 		return
@@ -67,7 +67,8 @@ func (s *Store) listBorrowed() []*entry {
 	return slices.Collect(maps.Keys(s.borrowed))
 }
 
-// reviewBorrowed copies the borrowed files that were deleted, and closes those that seem to stay.
+// reviewBorrowed copies the borrowed files back that the other program has deleted. It closes them,
+// and also those that have lasted for externalMinAge or are no longer needed.
 func (s *Store) reviewBorrowed(ctx context.Context) {
 	for _, e := range s.listBorrowed() {
 		s.mu.Lock()
@@ -98,7 +99,8 @@ func (s *Store) giveBack(e *entry) {
 	}
 }
 
-// copyPinned copies external blobs that are pinned, because the other program knows no pins.
+// copyPinned copies external blobs that are pinned, because the other program does not know about
+// pins and may delete them.
 func (s *Store) copyPinned(ctx context.Context) {
 	var list []*entry
 	s.mu.Lock()

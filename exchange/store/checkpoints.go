@@ -10,10 +10,11 @@ import (
 	"github.com/meshd-project/meshd/exchange/store/sha256x2"
 )
 
-// SHA-256 is serial only for the first node that hashes a piece. That node notes checkpoints: the
-// States at the start of 16 equal parts. Other nodes hash the parts side by side, and check that
-// each part ends in the State with which the next one began. If so, the result is the true SHA-256.
-// So checkpoints need no signature and no checksum: wrong ones cost time and nothing else.
+// Only the first node that hashes a piece has to compute SHA-256 serially. That node notes
+// checkpoints: the States at the start of 16 equal parts. Other nodes hash the parts in parallel,
+// and check that each part ends in the State with which the next one began. If so, the result is
+// the true SHA-256. So checkpoints need no signature and no checksum: wrong ones cost time and
+// nothing else.
 //
 // Each blob has a file with CheckpointsSize bytes for each piece, so checkpoints take no memory.
 
@@ -25,12 +26,12 @@ const (
 	CheckpointsSize = 2 * setSize
 	// minSizeForCheckpoints is the size of the smallest piece that is worth a file operation.
 	minSizeForCheckpoints = 256 << 10
-	// partAlign divides the length of a part. It belongs to the protocol.
+	// The length of a part is a multiple of partAlign. The protocol fixes this value.
 	partAlign = 512
 )
 
-// checkpoints has a set of States for each of the two hashes that a piece counts in. The set for
-// the blob's digest is zero if the State at the start of the piece was not known.
+// checkpoints has two sets of States: one for the hash of the piece, and one for the digest of its
+// blob. The second set is zero if the State at the start of the piece was not known.
 type checkpoints [2]sha256x2.LaneStates
 
 // Indexes of checkpoints.

@@ -66,8 +66,8 @@ func (s *Store) loadChecks(e *entry, f *os.File) (*pieceChecks, error) {
 	return e.checks, nil
 }
 
-// forgetChecks frees the piece hashes and checksums of a blob that nobody has used for keepHashesFor,
-// or since Open. Else the hashes of all blobs would end up in memory.
+// forgetChecks frees the piece hashes and checksums of a blob that has not been used for
+// keepHashesFor, or not since Open. Otherwise the hashes of all blobs would end up in memory.
 func (s *Store) forgetChecks(e *entry) {
 	if !e.load.TryLock() {
 		return // in use
@@ -81,7 +81,8 @@ func (s *Store) forgetChecks(e *entry) {
 	}
 }
 
-// setLayout takes over what a sidecar says. The entry may know it from an older index file.
+// setLayout copies the layout and media type from a sidecar into the entry, which may have older
+// values from the index file.
 func (s *Store) setLayout(e *entry, side Outline) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

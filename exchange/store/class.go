@@ -13,13 +13,14 @@ type class uint8
 
 const (
 	classWanted    class = iota // pulled or preheated
-	classCopied                 // copied by a seed, although nobody asked for it
+	classCopied                 // copied by a seed, although no client of the seed asked for it
 	classOversized              // a partial that can never be complete here
 	classes                     // the number of classes
 )
 
-// wantedLead is how much longer than other blobs a wanted blob may stay unused. It is not endless,
-// because every cache fills up with wanted blobs in the end, and a seed would then copy nothing more.
+// wantedLead is how much longer than other blobs a wanted blob may stay unused. It has to be
+// finite, because every cache fills up with wanted blobs in the end, and a seed could then copy
+// nothing more.
 const wantedLead = 7 * 24 * time.Hour
 
 // rank returns the entry's place in the order of eviction: the earliest goes first. Store.mu must be
@@ -31,8 +32,8 @@ func (e *entry) rank() time.Time {
 	return e.used
 }
 
-// mayEvict reports whether e may be evicted for a new blob of class c. A blob never displaces one
-// that would outlast it. Store.mu must be held.
+// mayEvict reports whether e may be evicted for a new blob of class c. A new blob never displaces a
+// blob that comes after it in the order of eviction. Store.mu must be held.
 func (c class) mayEvict(e *entry, now time.Time) bool {
 	return c == classWanted || e.class != classWanted || !e.rank().After(now)
 }
@@ -96,8 +97,8 @@ func (s *Store) setClass(e *entry, c class) {
 	}
 }
 
-// ExpectCopy says that nobody has asked for a blob that may be begun before done is called. Such a
-// blob is evicted before those that were pulled or preheated.
+// ExpectCopy marks a blob as a copy that no client has asked for, if it is begun before done is
+// called. Copies are evicted before blobs that were pulled or preheated.
 func (s *Store) ExpectCopy(d digest.Digest) (done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,7 +123,7 @@ func (s *Store) Want(d digest.Digest) {
 	}
 	s.mu.Unlock()
 	if copied {
-		s.uses.add(d, s.now()) // so that Open does not believe an older index file
+		s.uses.add(d, s.now()) // so that Open does not take the class from an older index file
 	}
 }
 

@@ -33,8 +33,8 @@ type Config struct {
 	// (contentdir.go). The store serves blobs from there in place instead of keeping a copy. Empty:
 	// none.
 	ExternalDir string
-	// PinsCopy is a file outside of Dir with a copy of the pins. Open takes them from there if Dir
-	// has none, because somebody has emptied it. Empty: no copy.
+	// PinsCopy is a file outside of Dir with a copy of the pins. Open restores the pins from that
+	// file if Dir has none, for example because it was emptied. Empty: no copy.
 	PinsCopy string
 	// Capacity limits the room of all blobs, partial ones included. 0: only the disk limits it.
 	Capacity int64

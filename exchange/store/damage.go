@@ -67,7 +67,8 @@ func (s *Store) dropDamaged(e *entry, why error) {
 	}
 }
 
-// drop removes a complete blob, even if it is in use. It returns false if the blob has left before.
+// drop removes a complete blob, even if it is in use. It returns false if the blob was removed
+// already.
 func (s *Store) drop(e *entry) bool {
 	var out removal
 	defer s.notifyEvicted(&out)

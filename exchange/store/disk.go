@@ -47,8 +47,9 @@ type file interface {
 	WriteOut(off, n int64) error
 }
 
-// openFile opens a regular file. O_NONBLOCK means nothing for such a file, but without it package
-// os sets and clears that flag with four system calls. Some files are opened once for each piece.
+// openFile opens a regular file. O_NONBLOCK has no effect on such a file, but without it package os
+// sets and clears that flag with four system calls. That matters because some files are opened once
+// for each piece.
 func openFile(name string, flag int) (*os.File, error) {
 	return os.OpenFile(name, flag|syscall.O_NONBLOCK, 0o600)
 }

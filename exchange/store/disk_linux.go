@@ -45,7 +45,8 @@ func (f osFile) Flush() {
 	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
 }
 
-// WriteOut leaves the rest of the file and the file system's journal alone.
+// WriteOut writes only the given range. It syncs neither the rest of the file nor the file system's
+// journal.
 func (f osFile) WriteOut(off, n int64) error {
 	err := unix.SyncFileRange(int(f.Fd()), off, n, unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER)
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINTR) {

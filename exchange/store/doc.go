@@ -50,8 +50,9 @@
 // Commit syncs the directory blobs/ALG after the rename, Pin and Unpin sync the root directory,
 // and Open syncs all directories after it has cleaned them up.
 //
-// A power loss can therefore take journal records, sidecars, postponed blobs and those of Put, but
-// none of them is trusted before it is checked: it costs a download, never correctness.
+// A power loss can therefore destroy journal records, sidecars, postponed blobs and blobs stored by
+// Put. The store trusts none of them before it has checked them, so the loss costs a download, but
+// never yields wrong bytes.
 //
 // Open lists blobs/ and reads the sidecars only of blobs that are missing in the index (index.go), so
 // that a start does not take longer with more blobs. Versions before the index ignore it.

@@ -12,7 +12,7 @@ import (
 type state uint8
 
 const (
-	stateBusy      state = iota // one call has the entry and its files to itself
+	stateBusy      state = iota // one call has exclusive use of the entry and its files
 	stateOpen                   // a Partial is open
 	stateResumable              // files in partial/, no open Partial; Begin resumes them
 	stateComplete               // a file in blobs/ or in the external directory
@@ -21,7 +21,7 @@ const (
 // entry is the store's record of one blob, complete or not.
 type entry struct {
 	digest      digest.Digest
-	unconfirmed atomic.Bool // Open has found it unsynced, and it has not been checked since
+	unconfirmed atomic.Bool // Open found it unsynced, and its bytes have not been checked since
 	retired     atomic.Bool // it was found damaged, and a new pull may write to its file
 
 	// Guarded by Store.mu.
@@ -37,9 +37,9 @@ type entry struct {
 	used        time.Time // last use, for eviction
 	stamped     time.Time // the last use that the sidecar's mtime records
 	scrubbed    time.Time // end of the last full check; zero: not known
-	completed   time.Time // zero: before Open
+	completed   time.Time // when it became complete; zero: before Open
 	journaled   journaled // the pieces of a partial, as of its last Close
-	spared      int64     // bytes of a partial for which it takes no room
+	spared      int64     // bytes of a partial that take no room in the cache
 	unallocated int64     // bytes without disk blocks, if the file system could not reserve them
 
 	// Guarded by load, which is held while checks is read from disk or computed, and while the

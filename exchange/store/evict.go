@@ -14,10 +14,10 @@ type eviction struct {
 	urgent  int64 // bytes that must have left the disk before the new blob is written
 }
 
-// planEviction returns the entries that have to be evicted before there is room for need: none if
-// there is already, else enough to reach Config.LowWater and Config.FreeTarget. If evicting all that
-// the class of need may evict is not enough, it returns ErrNoSpace, and without a need all of that
-// too. Store.mu must be held.
+// planEviction returns the entries that have to be evicted before there is room for need. It
+// returns none if there is room already, and otherwise enough to reach Config.LowWater and
+// Config.FreeTarget. It returns ErrNoSpace if evicting all that the class of need may evict is not
+// enough. If need is zero, the plan then still lists all those entries. Store.mu must be held.
 func (s *Store) planEviction(need demand) (plan eviction, err error) {
 	disk, err := s.diskSpace()
 	if err != nil {
@@ -69,8 +69,9 @@ func (s *Store) addVictims(plan *eviction, c class, n int64, match func(*entry) 
 	return room
 }
 
-// evict removes the victims from s.entries. It moves as many files to trash/ as are urgent, and
-// leaves the others to Run, so that a pull does not wait for them. Store.mu must be held.
+// evict removes the victims from s.entries. It moves files of plan.urgent bytes to trash/ at once.
+// It leaves the other files to Run, so that a pull does not wait for their deletion. Store.mu must
+// be held.
 func (s *Store) evict(plan eviction, out *removal) {
 	now := s.now()
 	for _, e := range plan.victims {
@@ -93,8 +94,8 @@ func logEviction(e *entry) {
 	log.Infow("blob evicted", "blob", e.digest, "bytes", e.room(), "complete", e.state == stateComplete)
 }
 
-// leftovers has the evicted blobs whose files are still in place. If the store closes first, the
-// next Open takes them for stored blobs. Store.mu guards it.
+// leftovers has the evicted blobs whose files have not been deleted yet. If the store closes before
+// they are, the next Open finds them as stored blobs again. Store.mu guards it.
 type leftovers struct {
 	entries map[digest.Digest]*entry
 	bytes   int64
@@ -148,7 +149,7 @@ func (s *Store) deleteLeftovers(ctx context.Context) {
 // deleteLeftover deletes the files of one leftover, and returns false if there is none.
 func (s *Store) deleteLeftover() bool {
 	var out removal
-	s.roomMu.Lock() // until the disk has the room that the store counts on
+	s.roomMu.Lock() // held until the disk really has the room that the store counts as free
 	defer s.roomMu.Unlock()
 	defer s.deleteFiles(&out)
 	s.mu.Lock()
@@ -160,7 +161,7 @@ func (s *Store) deleteLeftover() bool {
 	return e != nil
 }
 
-// EvictionAges are the limits by which Evictions counts blobs.
+// EvictionAges are the upper bounds of the age buckets in which Evictions counts blobs.
 var EvictionAges = [...]time.Duration{10 * time.Minute, time.Hour, 6 * time.Hour, 24 * time.Hour, 7 * 24 * time.Hour, 30 * 24 * time.Hour}
 
 // Evictions counts the blobs, complete or not, that were evicted since Open. The age of one
@@ -168,7 +169,7 @@ var EvictionAges = [...]time.Duration{10 * time.Minute, time.Hour, 6 * time.Hour
 type Evictions struct {
 	Blobs      int64
 	Bytes      int64
-	AgeSeconds float64                  // of all together
+	AgeSeconds float64                  // the sum of all their ages
 	UpToAge    [len(EvictionAges)]int64 // blobs of at most that age
 }
 

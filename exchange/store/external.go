@@ -24,10 +24,10 @@ import (
 // unpacked.
 const externalMinAge = 10 * time.Minute
 
-// Adopt makes a blob in the external directory a complete blob of the store, under the name d.
-// It hashes all of it, about 1 s for each GB. The caller has checked that whoever asks for d
-// may read it. ErrNotFound if the directory does not have the blob, or its content does not
-// match d; ErrInUse while it is arriving.
+// Adopt makes a blob in the external directory a complete blob of the store, under the name d. It
+// hashes the whole blob, which takes about 1 s for each GB. The caller has checked that whoever
+// asks for d may read it. Adopt returns ErrNotFound if the directory does not have the blob or its
+// content does not match d, and ErrInUse while the blob is arriving.
 func (s *Store) Adopt(d digest.Digest) error { return s.AdoptContext(context.Background(), d) }
 
 // AdoptContext is Adopt, but stops hashing when ctx ends.
@@ -53,7 +53,8 @@ func (s *Store) AdoptContext(ctx context.Context, d digest.Digest) (err error) {
 	return err
 }
 
-// adopt adds the entry only after it has hashed the file, so that it does not keep a pull from the blob.
+// adopt does the work of Adopt. It adds the entry only after it has hashed the file, so that a pull
+// of the same blob is not blocked meanwhile.
 func (s *Store) adopt(ctx context.Context, d digest.Digest) error {
 	info, err := s.external.stat(d)
 	if err != nil {
@@ -145,7 +146,7 @@ func (s *Store) syncExternal(ctx context.Context) {
 		external, borrowed := e.external, s.borrowed[e] != nil
 		s.mu.Unlock()
 		if borrowed || external == there[e.content()] {
-			continue // as most are, so it costs no system call
+			continue // true for most blobs, which then cost no system call
 		}
 		info, err := s.external.stat(e.digest)
 		switch {

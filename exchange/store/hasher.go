@@ -16,10 +16,10 @@ import (
 const hashChunk = 1 << 20
 
 // hasher computes the digest of a whole blob while its pieces still arrive. It starts at the front
-// of the file and follows the writers as far as there is no gap. It gets over a piece in one of two
-// ways. If the piece came with a Step that begins at the hasher's own state, it takes the state at
-// the Step's end. Otherwise it reads the piece back and hashes it. Both ways
-// give the same digest.
+// of the file and follows the writers as far as there is no gap. It passes a piece in one of two
+// ways. If the piece came with a Step that begins at the hasher's own state, the hasher takes the
+// state at the Step's end. Otherwise it reads the piece back and hashes it. Both ways give the same
+// digest.
 //
 // Its goroutine runs only while there is something to read.
 type hasher struct {
@@ -81,8 +81,8 @@ func (h *hasher) Grow(written int64) {
 	}
 }
 
-// takeSteps gets over pieces by their Steps as far as it can, and reports whether bytes have to be
-// read next. The caller holds h.mu.
+// takeSteps passes as many pieces as it can by their Steps, without reading them. It reports
+// whether bytes have to be read next. The caller holds h.mu.
 func (h *hasher) takeSteps() (mustRead bool) {
 	for !h.stopped && h.err == nil && h.hashed < h.written {
 		i := len(h.states) - 1
@@ -128,7 +128,7 @@ func (h *hasher) run() {
 }
 
 // beginRead returns how many bytes of piece i to hash next. If the piece gets checkpoints, the
-// hasher goes from one to the next, and beginRead notes them.
+// hasher hashes from one checkpoint to the next, and beginRead notes them.
 func (h *hasher) beginRead(i int) int64 {
 	off, size := h.layout.span(i)
 	at, part := h.hashed-off, partSize(size)
@@ -153,7 +153,7 @@ func (h *hasher) State(i int) State {
 	return h.steps[i].from
 }
 
-// maxCatchUp is how many bytes the hasher may be behind for CatchUp to wait.
+// maxCatchUp limits the wait of CatchUp: it does not wait if the hasher is more bytes behind.
 const maxCatchUp = 64 << 20
 
 // CatchUp waits until the hasher has reached piece i, if all pieces before it are written and that

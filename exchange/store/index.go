@@ -14,10 +14,10 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// The index file lists the complete blobs, so that Open needs to read only the names in blobs/
-// instead of a sidecar for each blob, which takes minutes on a slow disk. It is never trusted for
-// which blobs there are: Open reads the sidecars of those that the file does not list, and ignores
-// those that have gone. The sizes it does know, because the content of a blob never changes.
+// The index file lists the complete blobs, so that Open needs to read only the names in blobs/.
+// Reading a sidecar for each blob takes minutes on a slow disk. Open does not trust the index about
+// which blobs exist: it reads the sidecars of blobs that the index lacks, and ignores listed blobs
+// that are gone. It does trust the sizes, because the content of a blob never changes.
 //
 // The first line is the SHA-256 of all others, which are a JSON array.
 
@@ -123,7 +123,7 @@ func readIndexFile(name string) ([]indexed, error) {
 type indexFile struct {
 	blobs   int       // that it lists
 	written time.Time // zero: before Open
-	failed  bool      // the last write
+	failed  bool      // the last write has failed
 }
 
 // indexReason says what makes saveIndex write the file.
@@ -165,8 +165,8 @@ func (s *Store) belongsInIndex(e *entry, now time.Time) bool {
 	return e.state == stateComplete && !unsynced && now.Sub(e.completed) >= writtenBackAfter
 }
 
-// countIndexChanges returns about how many blobs the index file lacks, describes wrongly or lists
-// in vain. Store.indexMu must be held.
+// countIndexChanges returns about how many blobs the index file lacks, describes wrongly, or lists
+// although they are gone. Store.indexMu must be held.
 func (s *Store) countIndexChanges() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,12 +9,12 @@ import (
 )
 
 // useQueue has the entries in the order of their rank (class.go), so that an eviction costs the
-// same however many blobs there are. Nobody tells it when an entry is used or removed: it notices
-// that when the entry comes first. Store.mu guards it.
+// same however many blobs there are. The queue is not updated when an entry is used or removed. It
+// notices such a change when the entry reaches the front. Store.mu guards it.
 type useQueue struct {
 	heap useHeap
-	// pinned has the entries that were pinned when they came first. They wait here, so that not
-	// every eviction has to pass them.
+	// pinned has the entries that were pinned when they reached the front. They wait here, so that
+	// evictions need not skip them again and again.
 	pinned    []*entry
 	firstFree time.Time // when the first of their pins expires; zero: never
 }

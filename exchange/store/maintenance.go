@@ -51,7 +51,7 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 }
 
-// settle does the work of Run that may wait long for the disk.
+// settle does those tasks of Run that may wait a long time for the disk.
 func (s *Store) settle(ctx context.Context) {
 	for sleep.For(ctx, settleEvery) {
 		s.syncDue(ctx)

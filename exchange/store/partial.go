@@ -41,7 +41,7 @@ type access uint8
 
 const (
 	accessOpen      access = iota // pieces may be written
-	accessExclusive               // Reset, Commit, Discard or Close has the files to itself
+	accessExclusive               // Reset, Commit, Discard or Close has exclusive use of the files
 	accessCommitted               // it can only be read and closed
 	accessClosed
 )
@@ -143,8 +143,8 @@ func (p *Partial) State(i int) State {
 	return p.hasher.State(i)
 }
 
-// AwaitState is State for a writer that goes on where the held pieces end. If the last of them are
-// still being hashed, it waits for that, which takes some milliseconds.
+// AwaitState is like State, for a writer that continues after the last held piece. If the last
+// pieces are still being hashed, it waits for the hasher, which takes some milliseconds.
 func (p *Partial) AwaitState(i int) State {
 	p.hasher.CatchUp(i)
 	return p.State(i)
@@ -179,7 +179,7 @@ func (p *Partial) Root() (Hash, error) {
 	return Hash(h.Sum(nil)), nil
 }
 
-// takeExclusive gives the files of the partial to the caller alone: it waits for writes in
+// takeExclusive gives the caller exclusive use of the partial's files: it waits for writes in
 // progress and keeps new ones out until endExclusive. It returns ErrClosed after Close, and
 // ErrComplete after Commit.
 func (p *Partial) takeExclusive() error {
@@ -231,9 +231,9 @@ func (p *Partial) Reset() (err error) {
 	return nil
 }
 
-// Close closes the partial. Its pieces stay for GetPiece and a later Begin, and it gives up the room
-// of all others; without any piece it removes the files. It waits for writes in progress. After
-// Commit it only closes the descriptor. A second Close does nothing.
+// Close closes the partial. Its pieces stay for GetPiece and a later Begin, and the room of the
+// missing pieces is freed. If there are no pieces, Close removes the files. It waits for writes in
+// progress. After Commit it only closes the descriptor. A second Close does nothing.
 func (p *Partial) Close() error { return p.close(false) }
 
 // Discard closes the partial and removes its files. After Commit it does the same as Close.

@@ -203,8 +203,8 @@ func (s *Store) reopenPartialFiles(e *entry, kept journaled, sparse bool) (p *Pa
 	return p, nil
 }
 
-// trustJournaled makes the pieces of some records held but unchecked. All others have no room yet.
-// Nobody else uses p yet.
+// trustJournaled marks the pieces of the records as held but unchecked, and all other pieces as
+// having no room yet. No other goroutine uses p yet.
 func (p *Partial) trustJournaled(records []record) {
 	p.roomless = slices.Repeat([]bool{true}, len(p.pieces))
 	for _, r := range records {

@@ -12,9 +12,9 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// A closed partial is an entry of the cache like any other. It takes the room of its pieces, gives
-// them out (GetPiece), and is evicted by its last use. It has no open file, and in memory only the
-// place of each piece's record in its journal.
+// A closed partial is an entry of the cache like any other. It takes the room of its pieces, serves
+// them (GetPiece), and is evicted by its last use. It has no open file. In memory it keeps only the
+// offset of each piece's record in its journal.
 
 // journaled lists the pieces of a closed partial. It does not change once an entry has it.
 type journaled struct {
@@ -41,8 +41,8 @@ func (j journaled) has(r record) bool {
 	return ok && at == r.at
 }
 
-// trim frees the disk blocks of all other pieces in a data file, and returns the room that the file
-// takes then.
+// trim frees the disk blocks of the pieces that j does not list, and returns the room that the data
+// file takes then.
 func (j journaled) trim(data file, l pieceLayout) (room int64) {
 	var end int64 // of the last piece that stays
 	var err error
@@ -66,8 +66,8 @@ func (j journaled) trim(data file, l pieceLayout) (room int64) {
 	return max(j.bytes, min(bytesOnDisk(info), l.size))
 }
 
-// partialClosed updates the entry of a partial that was closed before Commit: which pieces it keeps,
-// and how much room it takes. Without room, partialClosed removes the entry and its files.
+// partialClosed updates the entry of a partial that was closed before Commit: which pieces it
+// keeps, and how much room it takes. If room is 0, partialClosed removes the entry and its files.
 func (s *Store) partialClosed(e *entry, kept journaled, room int64) {
 	if room == 0 {
 		s.discardEntry(e)
@@ -88,8 +88,9 @@ func (s *Store) stampPartial(e *entry, used time.Time) {
 	_ = os.Chtimes(s.paths.journal(e.digest), time.Time{}, used)
 }
 
-// ListPieces returns the numbers of the pieces that a closed partial has, in any order, and none for
-// any other blob. Nobody may have checked them since Open. ListPieces does not count as a use.
+// ListPieces returns the numbers of the pieces that a closed partial has, in any order. It returns
+// none for any other blob. The pieces may not have been checked since Open. ListPieces does not
+// count as a use.
 func (s *Store) ListPieces(d digest.Digest) (Info, []int) {
 	s.mu.Lock()
 	e := s.entries[d]
@@ -235,8 +236,8 @@ func (p *StoredPiece) ReadAt(b []byte, off int64) (int, error) {
 // Close closes the piece's descriptor.
 func (p *StoredPiece) Close() error { return p.f.Close() }
 
-// recheckPartial hashes all pieces of a closed partial of which one has failed, and drops those that
-// fail: a power loss seldom takes only one.
+// recheckPartial is called when one piece of a closed partial has failed its check. It hashes all
+// pieces and drops those that fail, because a power loss seldom damages only one.
 func (s *Store) recheckPartial(e *entry) {
 	var out removal
 	defer s.notifyEvicted(&out)

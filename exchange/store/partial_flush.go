@@ -14,8 +14,9 @@ const (
 	maxWritingOut = 16 << 20
 )
 
-// Postpone leaves the disk to other programs as long as while returns true: the partial does not
-// flush its pieces, and Commit does not sync them (unsynced.go). Call it before the first write.
+// Postpone leaves the disk to other programs as long as the function while returns true. During
+// that time the partial does not flush its pieces, and Commit does not sync them (unsynced.go).
+// Call it before the first write.
 func (p *Partial) Postpone(while func() bool) { p.postpone = while }
 
 // isPostponed reports whether the blob may stay in the page cache for now. A File may not: without

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// FromRanges reports whether the partial holds a piece that was written after BeginSparse and before
-// Reserve. No digest check was going to follow such a piece. The mark outlasts Close and a restart,
-// and ends with Forget or Reset.
+// FromRanges reports whether the partial holds a piece that was written after BeginSparse and
+// before Reserve. Such a piece was fetched for a range, with no plan to verify the whole blob. The
+// mark outlasts Close and a restart, and ends with Forget or Reset.
 func (p *Partial) FromRanges() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -10,10 +10,11 @@ import (
 )
 
 // Verify waits until the whole blob is hashed, and compares the result with its digest. It returns
-// ErrIncomplete if pieces are missing. If it returns nil, the right bytes have come, and ReadAt returns
-// no others. Whether the disk has them all is for Commit to find out. ErrDigestMismatch changes
-// nothing, so the caller has to call Reset or Discard. ErrCorrupt is as in ReadAt. A cancelled Verify
-// may be called again. A File has no digest: it counts as verified once it has all pieces.
+// ErrIncomplete if pieces are missing. If it returns nil, the right bytes have been written, and
+// ReadAt returns no others. Only Commit checks that the disk has them all. After ErrDigestMismatch
+// the partial is unchanged, so the caller has to call Reset or Discard. ErrCorrupt is as in ReadAt.
+// A cancelled Verify may be called again. A File has no digest: it counts as verified once it has
+// all pieces.
 func (p *Partial) Verify(ctx context.Context) (err error) {
 	defer describe("verify", p.e.digest, &err)
 	return p.verify(ctx)
@@ -97,7 +98,7 @@ func (p *Partial) wholeDigest(ctx context.Context) ([]byte, error) {
 		sum := p.Hash(0)
 		return sum[:sha256.Size], nil
 	}
-	p.hashPrefix() // BeginSparse does not
+	p.hashPrefix() // BeginSparse does not start the hasher
 	return p.hasher.Wait(ctx, p.layout.size)
 }
 
@@ -111,7 +112,7 @@ func (p *Partial) restartHasher() {
 	p.hashFromStart()
 }
 
-// hashFromStart is restartHasher for a caller that has called takeExclusive.
+// hashFromStart does the work of restartHasher. The caller has called takeExclusive.
 func (p *Partial) hashFromStart() {
 	p.hasher.Reset()
 	p.hashPrefix()

@@ -7,9 +7,8 @@ import (
 )
 
 // WritePiece stores piece i. The caller has checked that sum is the SHA-256 of data; the store
-// relies on it until a restart. proof has at most MaxProof bytes and shows which node vouches for
-// sum; the store keeps it as it is.
-// WritePiece keeps neither data nor proof.
+// relies on it until a restart. proof has at most MaxProof bytes and shows which node has signed
+// sum; the store keeps it as it is. WritePiece keeps neither data nor proof.
 //
 // Different pieces can be written in parallel. A second call for the same piece waits for the
 // first. If the piece is held already, WritePiece returns nil for the same sum and ErrConflict

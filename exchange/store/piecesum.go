@@ -12,13 +12,13 @@ import (
 type State = sha256x2.State
 
 // Step is what one piece adds to the digest of its blob: hashing n bytes leads from one State to
-// another. Only a Summer makes Steps, so a Step is always true of the bytes that it was made from.
-// Whether it begins at the right State shows when the hasher gets there (hasher.go). If it does not,
-// or if the Step is zero, the hasher reads the piece from the file. So a State needs no signature:
-// a wrong one costs time and nothing else.
+// another. Only a Summer makes Steps, so a Step is always correct for the bytes that it was made
+// from. But it may begin at a wrong State. The hasher finds that out when it reaches the piece
+// (hasher.go), and then reads the piece from the file, as it does for a zero Step. So a State needs
+// no signature: a wrong one costs time and nothing else.
 type Step struct {
 	from, to State
-	n        int64        // the piece's whole blocks of 64 bytes; the hasher reads what follows them
+	n        int64        // bytes in the piece's whole 64-byte blocks; the hasher reads the rest
 	noted    *checkpoints // nil: none. A piece may have them although from is not known
 }
 
@@ -45,8 +45,8 @@ func NewSummer(n int64, from State) *Summer {
 	return s
 }
 
-// AddWhole is Add for all of the piece. It is faster if claimed has the piece's checkpoints. The
-// result does not depend on claimed, which may be nil or wrong.
+// AddWhole adds the whole piece at once. It is faster than Add if claimed has the piece's
+// checkpoints. The result does not depend on claimed, which may be nil or wrong.
 func (s *Summer) AddWhole(piece, claimed []byte) {
 	if s.noted != nil && len(claimed) == CheckpointsSize {
 		s.addInLanes(piece[:lanes*s.part], parseCheckpoints(claimed))
@@ -109,7 +109,7 @@ func (s *Summer) Sum() (Hash, Step) {
 	return Hash(s.own.Sum(nil)), step
 }
 
-// SumPiece is a Summer for a piece in one part.
+// SumPiece returns the hash and the Step of a whole piece that begins at the State from.
 func SumPiece(data []byte, from State) (Hash, Step) {
 	s := NewSummer(int64(len(data)), from)
 	s.Add(data)

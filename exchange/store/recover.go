@@ -42,7 +42,7 @@ func (s *Store) recover() error {
 	return nil
 }
 
-// classifyPartials finds the oversized partials. That takes the room of all blobs to be known.
+// classifyPartials finds the oversized partials. It must run after the room of all blobs is known.
 func (s *Store) classifyPartials() {
 	disk, err := s.diskSpace()
 	if err != nil {
@@ -129,8 +129,9 @@ func fileInfo(f fs.DirEntry) fs.FileInfo {
 }
 
 // maxHashAtOpen is the size of the largest blob that Open hashes if its sidecar is missing; larger
-// ones are hashed by the first Get. A power loss may have cut short what Put wrote, and Stat must
-// not report such a blob. What Commit wrote has had the right size since Begin.
+// ones are hashed by the first Get. Small blobs are checked at once because a power loss may have
+// truncated a file that Put wrote, and Stat must not report such a blob. A file that Commit wrote
+// has had the right size since Begin.
 const maxHashAtOpen = 8 << 20
 
 // recoverBlob adds a complete blob to s.entries. info describes its data file, and meta its

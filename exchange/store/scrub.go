@@ -167,9 +167,9 @@ func (s *Store) stopsScrub(e *entry) bool {
 	return s.scrubs.Paused || s.entries[e.digest] != e
 }
 
-// scrubBlob hashes all pieces of a blob and takes the blob out of use if one is wrong. It gives back
-// the reference of beginScrub as soon as the file is open: the check of a large blob takes many
-// minutes, and other blobs would be evicted in its place meanwhile.
+// scrubBlob hashes all pieces of a blob and takes the blob out of use if one is wrong. It releases
+// the reference of beginScrub as soon as the file is open. The check of a large blob takes many
+// minutes, and with the reference held, other blobs would be evicted instead of this one.
 func (s *Store) scrubBlob(ctx context.Context, pace *rate.Limiter, e *entry) error {
 	b, err := s.openBlob(e)
 	if s.unref(e); err != nil {

@@ -107,7 +107,8 @@ func (s *Store) writeSidecar(d digest.Digest, side Outline, sync bool) error {
 	return s.replaceFile(s.paths.meta(d), b, sync)
 }
 
-// wantedMark is a bit in the mode of a sidecar that only a blob of classCopied lacks.
+// wantedMark is a bit in the mode of a sidecar. It is set for all blobs except those of
+// classCopied.
 const wantedMark os.FileMode = 0o200
 
 // markSidecar records in the mode of a blob's sidecar, if there is one, whether the blob is unsynced

@@ -38,9 +38,10 @@ func (s *Store) startWrite(d digest.Digest, size, pieceSize int64) (pieceLayout,
 	return l, s.startOp()
 }
 
-// create reserves room for a new blob, adds its entry, and calls makeFiles, which has the entry and
-// its files to itself. It replaces a closed partial of the same blob. ErrComplete if the store has
-// the blob, ErrInUse if another call is writing it. need is called with Store.mu held.
+// create reserves room for a new blob, adds its entry, and calls makeFiles, which has exclusive use
+// of the entry and its files. It replaces a closed partial of the same blob. It returns ErrComplete
+// if the store has the blob, and ErrInUse if another call is writing it. need is called with
+// Store.mu held.
 func (s *Store) create(e *entry, need func() demand, makeFiles func() error) error {
 	var out removal
 	defer s.notifyEvicted(&out)
@@ -81,9 +82,10 @@ func (s *Store) reserve(e *entry, need func() demand, out *removal) error {
 	return nil
 }
 
-// grow gives an open partial room for n more bytes, or for as many as it lacks, and calls then, which
-// may reserve disk blocks for them. Without blocks the store treats that much free space as taken
-// until the bytes are written, so that no other blob gets it.
+// grow gives an open partial room for n more bytes, or for as many as it lacks if that is less. It
+// then calls the function then, which may reserve disk blocks for them. If no blocks are reserved,
+// the store treats that much free space as taken until the bytes are written, so that no other blob
+// gets it.
 func (s *Store) grow(e *entry, n int64, then func() error) error {
 	var out removal
 	defer s.notifyEvicted(&out)
@@ -193,7 +195,7 @@ type diskSpace struct{ free, minFree int64 }
 
 func (s *Store) diskSpace() (diskSpace, error) {
 	free, total, err := s.disk.Free(s.paths.root)
-	if errors.Is(err, fs.ErrNotExist) { // Open had no room for it
+	if errors.Is(err, fs.ErrNotExist) { // the disk was too full for Open to create the directory
 		free, total, err = s.disk.Free(filepath.Dir(s.paths.root))
 	}
 	return diskSpace{free, s.cfg.Reserved(total)}, err

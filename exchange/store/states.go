@@ -11,9 +11,10 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// The file of states has the State at the start of each piece of a complete blob, and nothing else,
-// so that peers still get them after a restart. It needs no checksum, because a wrong State only
-// costs time (Step). It is not in the sidecar, which earlier versions have to read.
+// The file of states has the State at the start of each piece of a complete blob, and nothing else.
+// It lets peers still get the States after a restart. It needs no checksum, because a wrong State
+// only costs time (Step). The States are not in the sidecar, because earlier versions have to be
+// able to read that.
 
 // minSizeForStates is the size of the smallest blob that gets a file of states. For a smaller one,
 // the file would cost more than it is likely to save.
@@ -56,7 +57,7 @@ func (s *Store) readStates(e *entry, l pieceLayout) []State {
 }
 
 // removeOrphanedStates deletes the states and checkpoints of blobs that are gone: earlier versions
-// evict a blob without them. Only Open calls it.
+// leave these files behind when they evict a blob. Only Open calls it.
 func (s *Store) removeOrphanedStates() {
 	files, _ := readDir(s.paths.allStates()) // the store works without them
 	for _, f := range files {

@@ -37,15 +37,15 @@ type Store struct {
 	rehashed   atomic.Int64        // see Rehashed
 	writingOut *semaphore.Weighted // bytes of maxWritingOut
 	committed  chan struct{}       // signals a new blob to runBorrowing
-	// syncFailed is set from a failed sync in Run until one in Commit works. Nothing is postponed
-	// meanwhile, so that callers hear of a broken disk.
+	// syncFailed is set when a sync in Run fails, and cleared when a sync in Commit succeeds.
+	// Nothing is postponed while it is set, so that callers get the errors of a broken disk.
 	syncFailed atomic.Bool
 	pinsDue    atomic.Bool // Run has to call copyPinned
 
 	// roomMu is held from the check of the free space until disk blocks are reserved for the new
 	// blob, so that the same space is not given out twice. Taken before mu.
 	roomMu  sync.Mutex
-	exceeds atomic.Bool // over the limits when shrink last looked, which it has logged
+	exceeds atomic.Bool // the last shrink left the store over its limits, and that has been logged
 	// pinsMu is held while the pins change, in memory and on disk. Taken before mu.
 	pinsMu sync.Mutex
 	// adopting lets calls of Adopt for the same blob share the hashing.

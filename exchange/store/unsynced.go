@@ -14,9 +14,9 @@ import (
 // a cache, so it stays in the page cache meanwhile (Partial.Postpone). Run syncs it after
 // writtenBackAfter, when the kernel has usually written it anyway.
 //
-// Until then a power loss may leave a file of the right size with pieces missing. Readers would notice
-// that by the piece hashes, but in the middle of an answer. So the blob is marked, and a blob that
-// Open finds marked is checked as a whole before Get returns it.
+// Until then a power loss may leave a file of the right size with pieces missing. Readers would
+// notice that by the piece hashes, but only in the middle of a response. So the blob is marked as
+// unsynced. If Open finds that mark, the whole blob is checked before Get returns it.
 
 // unsyncedMark is the mark: a bit in the mode of the sidecar. Unlike the content of a file, a mode goes
 // through the file system's journal, in order with the rename of the blob.
@@ -141,7 +141,8 @@ func (s *Store) syncMediaType(e *entry) {
 	}
 }
 
-// checkUnconfirmed checks all of a blob that Open has found marked, unless that has been done.
+// checkUnconfirmed checks the whole blob if Open has found it marked as unsynced, unless it has
+// been checked since.
 func (b *Blob) checkUnconfirmed(ctx context.Context) error {
 	for off := int64(0); off < b.Size() && b.e.unconfirmed.Load(); off += b.PieceSize() {
 		if ctx.Err() != nil {

@@ -15,8 +15,9 @@ import (
 )
 
 // useLog is the file of the uses that are newer than the index file, which may be hours old after a
-// kill. A record is a line of text with the time in Unix nanoseconds, a space and the blob's name. The file is never
-// synced, and errors are ignored: a lost record only changes the order of eviction.
+// kill. Each record is a line of text with the time in Unix nanoseconds, a space and the blob's
+// name. The file is never synced, and errors are ignored: a lost record only changes the order of
+// eviction.
 type useLog struct {
 	path   string
 	needed atomic.Bool // there is an index file; without one, Open takes the times of the sidecars

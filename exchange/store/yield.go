@@ -10,13 +10,14 @@ import (
 )
 
 // The writes of other programs come before the cache. A client writes what it pulls, usually to the
-// same disk, so the store takes a client's blob only if there is room for both copies. Nobody knows
-// what else is written, for example when a runtime unpacks a layer. So Run watches the disk, and
-// evicts blobs as it fills.
+// same disk, so the store takes a client's blob only if there is room for both copies. The store
+// cannot know what else is written, for example when a runtime unpacks a layer. So Run watches the
+// disk, and evicts blobs as it fills.
 
 const (
-	// fastestWriter is in bytes per second. Run looks at the disk again before such a writer could
-	// have filled it, within minWatchPause and maxWatchPause.
+	// fastestWriter is the highest rate at which other programs are assumed to write, in bytes per
+	// second. Run looks at the disk again before such a writer could have filled it. The pause is
+	// between minWatchPause and maxWatchPause.
 	fastestWriter = 4 << 30
 	minWatchPause = 10 * time.Millisecond
 	maxWatchPause = 2 * time.Second
@@ -61,9 +62,10 @@ func (s *Store) FitsForClient(size int64) error {
 	return err
 }
 
-// IsInTheWay reports whether only blobs in use keep the disk from having Config.MinFree free, d is
-// one of them, and a client cannot write n more bytes beside it. It costs next to nothing while the
-// store is within its limits.
+// IsInTheWay reports whether blob d takes disk space that a client needs. That is so if blobs in
+// use keep the disk from having Config.MinFree free, d could be evicted if it were not in use, and
+// the client cannot write n more bytes. The call is very cheap while the store is within its
+// limits.
 func (s *Store) IsInTheWay(d digest.Digest, n int64) bool {
 	if !s.exceeds.Load() || s.cfg.OwnDisk {
 		return false
@@ -78,9 +80,10 @@ func (s *Store) IsInTheWay(d digest.Digest, n int64) bool {
 	return e != nil && !e.external && e.room() > 0 && s.held[d] == 0 && !s.isPinned(d)
 }
 
-// watchDisk keeps the store within its limits until ctx is done. It evicts at once only when half of
-// Config.MinFree is gone. A full cache leaves just that much free, so the first layer that a client
-// writes would otherwise evict the layers that it is about to read.
+// watchDisk keeps the store within its limits until ctx is done. It evicts without delay only when
+// less than half of Config.MinFree is free. A full cache leaves exactly Config.MinFree free, so
+// without that margin the first layer that a client writes would evict the layers that it is about
+// to read.
 func (s *Store) watchDisk(ctx context.Context) {
 	due := time.Now().Add(shrinkEvery)
 	for {
