@@ -24,8 +24,8 @@ type datastore struct {
 	connected func(peer.ID) bool
 }
 
-// Query returns what recordStore.Query does. If that is the records of one key, it adds the leased
-// ones, dated now.
+// Query returns what recordStore.Query returns. If the query is for the records of one key, it adds
+// the leased records of that key, dated now.
 func (s datastore) Query(ctx context.Context, q dsq.Query) (dsq.Results, error) {
 	single, err := s.recordStore.Query(ctx, q)
 	key, _ := kadEncoding.DecodeString(strings.TrimPrefix(q.Prefix, records.ProvidersKeyPrefix))

@@ -27,7 +27,8 @@ var log = logging.Logger("meshd/dht")
 type Config struct {
 	// Zone is this node's zone. Each zone has its own key for a blob, which Find looks up first.
 	Zone string
-	// Seed makes other nodes name this one as a holder, however many others there are.
+	// Seed makes the DHT servers always name this node as a holder, however many other holders
+	// there are.
 	Seed bool
 	// Bootstrap returns peers to connect to when the routing table is empty. Default: none.
 	Bootstrap func() []peer.AddrInfo
@@ -83,11 +84,11 @@ type DHT struct {
 	cfg         Config
 	host        host.Host
 	table       *table
-	own         *ownRecords  // that name this node
+	own         *ownRecords  // the records that name this node as a holder
 	leases      *leases      // records that this node keeps for providers
 	records     *recordStore // the same for old nodes, which send them one by one
 	suspects    suspects
-	stopUpdates func() // ends the answers to updates
+	stopUpdates func() // stops serving updates
 
 	requests                       requests
 	lookups, looks, placed, failed atomic.Int64 // see Stats
@@ -99,7 +100,7 @@ func New(h host.Host, cfg Config) (*DHT, error) {
 	cfg = cfg.withDefaults()
 	_ = logging.SetLogLevel("dht/RtRefreshManager", "error") // without peers it would warn at every refresh
 	d := &DHT{cfg: cfg, host: h, own: newOwnRecords(cfg.Zone), leases: newLeases(cfg), records: newRecordStore(maxRecords)}
-	// Before the kad-dht starts, so that nobody takes this node for an old one.
+	// Serve updates before the kad-dht starts, so that no peer takes this node for an old one.
 	d.stopUpdates = ask.Serve(h, updateProtocol, maxUpdates, updateTimeout, d.answerUpdate)
 	var err error
 	d.table, err = newTable(bucketFor(cfg.Members.Count(), 0, cfg.Sizes), func(k int) (*kad.IpfsDHT, error) { return d.openKad(h, k) })

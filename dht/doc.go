@@ -1,6 +1,7 @@
 // Package dht finds the holders of a blob through provider records in a Kademlia DHT of the mesh's
 // own. Each blob has one key in each zone and a global key. CIDs are not used outside of this
-// package.
+// package. The servers of a record are the nodes that store it. Every node is a server for the keys
+// near its own id.
 //
 // # The path of a record
 //
@@ -39,14 +40,16 @@
 // withdrawn records, many in one message. All records of a provider at a server form one lease,
 // which each message renews for RecordTTL.
 //
-// A round starts at 0.3 to 0.45 of RecordTTL, and after a failure. In it the node finds its servers
-// again and sends each the checksum of its share. Only a server that has something else gets the
+// A round renews all records of a node. It starts at 0.3 to 0.45 of RecordTTL after the last round,
+// and after a failure. The node finds its servers again and sends each the checksum of its share,
+// which is the records that this server should have. Only a server that has something else gets the
 // whole share.
 //
-// Every holder announces every blob. Servers limit their answers instead, which would else cost the
-// square of the mesh: to ZoneAnnouncers holders under a zone key, GlobalAnnouncers of each zone
-// under a global key, and all seeds. When a large zone gets a blob, only the highest ranked members
-// announce it at once (Members.ZoneRank). The others wait, about a second for every eight members.
+// Every holder announces every blob. Unlimited answers would cost the square of the mesh size, so
+// servers name at most ZoneAnnouncers holders under a zone key and GlobalAnnouncers of each zone
+// under a global key, plus all seeds. When a large zone gets a blob, only the highest ranked
+// members announce it at once (Members.ZoneRank). The others wait, about a second for every eight
+// members.
 //
 // A node keeps up to 1<<22 records in memory, at most a sixteenth of them from one provider, and 8
 // addresses of each. It accepts records only from the provider itself and dates them by its own

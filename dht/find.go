@@ -53,8 +53,8 @@ func (d *DHT) Find(ctx context.Context, blob digest.Digest, found func([]peer.Ad
 	return ctx.Err()
 }
 
-// A search dials holdersAtOnce holders at a time. A dial that takes longer than slowDial goes on for up
-// to holderTimeout, but no longer counts.
+// A search dials holdersAtOnce holders at a time. A dial that takes longer than slowDial goes on
+// for up to holderTimeout, but no longer counts against that limit.
 const (
 	holdersAtOnce = 16
 	slowDial      = 400 * time.Millisecond
@@ -109,9 +109,9 @@ func (d *DHT) findLiving(ctx context.Context, key cid.Cid, tell func([]peer.Addr
 	})
 }
 
-// askNeighbours calls tell with the neighbours in this zone that hold a blob themselves. A small zone of a
-// large mesh has hardly any servers, so searches are slow, and fail if the zone is cut off. But all its
-// members are neighbours.
+// askNeighbours calls tell with the neighbours in this zone that hold a blob themselves. A small
+// zone of a large mesh has hardly any DHT servers of its own, so searches are slow, and fail if the
+// zone is cut off. But all members of such a zone are neighbours, and can be asked directly.
 func (d *DHT) askNeighbours(ctx context.Context, blob digest.Digest, tell func([]peer.AddrInfo)) {
 	ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 	defer cancel()

@@ -123,9 +123,10 @@ func (s *keySpace) closerThan(k server, at position) (n int) {
 	return n
 }
 
-// findServers returns the region of a record, and servers for it that have just responded. It asks the
-// servers that it would choose now for closer nodes, until the choice stays the same. Unlike a search of
-// kad-dht, it dials hardly any node that gets no records.
+// findServers returns the region of a record, and servers for it that have just responded. It
+// chooses servers among the nodes known so far, asks them for closer nodes, and repeats that until
+// the choice stays the same. Unlike a search of kad-dht, it dials hardly any node that gets no
+// records.
 func (d *DHT) findServers(ctx context.Context, s *keySpace, r record) (region, []contact) {
 	const maxRequests = 256
 	asked := make(map[peer.ID]bool)

@@ -30,7 +30,7 @@ type leases struct {
 
 // lease is the records of one provider.
 type lease struct {
-	server  // the provider
+	server  // the position and id of the provider
 	zone    string
 	seed    bool
 	renewed time.Time
@@ -137,10 +137,11 @@ func (s *leases) count(without peer.ID) int {
 // providers returns the providers to name for a key: all seeds, and of each zone
 // Config.ZoneAnnouncers others, or Config.GlobalAnnouncers for a global key.
 //
-// Connected providers come first, the closest to the key, so that all servers name the same ones.
-// The others may be dead. They only fill an answer up to Config.ZoneAnnouncers, and are drawn at
-// random, so that the living among them are named by some server. If there is still room, a zone
-// without a connected provider gets more of them.
+// Connected providers come first, those closest to the key before others, so that all servers name
+// the same ones. Unconnected providers may be dead. They only fill an answer up to
+// Config.ZoneAnnouncers, and are drawn at random, so that each living one is likely to be named by
+// some server. If there is still room, a zone without a connected provider gets more than its usual
+// number.
 func (s *leases) providers(key []byte, connected func(peer.ID) bool) []peer.ID {
 	at, now := positionOf(key), time.Now()
 	s.mu.Lock()

@@ -10,8 +10,8 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// Locate returns the addresses of a node, or nil if it finds none. It asks those of the nodes in first
-// that are connected. If they do not tell within Config.Stagger, it searches the DHT.
+// Locate returns the addresses of a node, or nil if it finds none. It begins by asking the
+// connected nodes among first. If they give no address within Config.Stagger, it searches the DHT.
 func (d *DHT) Locate(ctx context.Context, id peer.ID, first []peer.ID) (addrs []ma.Multiaddr) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	gatherDelay   = time.Second      // new blobs of this time share their messages
+	gatherDelay   = time.Second      // blobs that are added within this time share their messages
 	withdrawDelay = 30 * time.Second // the same for blobs that are gone
 )
 
@@ -43,7 +43,7 @@ func (o *ownRecords) add(blob digest.Digest, wait func() time.Duration) {
 	}
 	o.blobs[blob] = false
 	if len(o.changed) > 0 && time.Until(o.due) <= gatherDelay {
-		o.queue(blob, gatherDelay) // wait takes long in a large zone, and would change nothing
+		o.queue(blob, gatherDelay) // calling wait takes long in a large zone, and would change nothing
 		return
 	}
 	o.queue(blob, wait())

@@ -75,15 +75,15 @@ func (d denseRound) sendChanges(ctx context.Context) error {
 	})
 }
 
-// place calls tell for each server, to give it its share of the records. Then it gives those
-// records to old nodes that have too few copies. It fails if a record has none.
+// place calls tell for each server, to give it its share of the records. Records that then have too
+// few copies go to old nodes too. place fails if a record has no copy at all.
 func (d *DHT) place(ctx context.Context, m *serverMap, records []record, tell func(peer.ID) error) error {
 	errs := forEach(m.servers, tell)
 	// Only the closest servers count: a node with small buckets asks no others.
 	copies := d.countCopies(records, assign(records, m.servers, smallBucket), errs)
 	old := slices.DeleteFunc(slices.Clone(m.servers), func(k server) bool { return !isOldNode(errs[k.id]) })
 	var rare []record
-	var before []uint8 // their copies
+	var before []uint8 // the number of copies of each rare record
 	for i, r := range records {
 		if copies[i] < minCopies {
 			rare, before = append(rare, r), append(before, copies[i])

@@ -11,8 +11,8 @@ import (
 )
 
 // position is the first 64 bits of the place that a key or a peer has in Kademlia's key space. It
-// stands for a key in messages and in memory. If two keys ever have the same, a search greets one
-// node in vain.
+// stands for a key in messages and in memory. If two keys ever have the same position, a search
+// only contacts one node that does not have the blob.
 type position uint64
 
 // globalBit replaces the last bit in the position of a key. It is set for global keys.
@@ -50,7 +50,7 @@ func sortRecords(records []record) {
 	slices.SortFunc(records, func(a, b record) int { return cmp.Compare(a.at, b.at) })
 }
 
-// server is a node that stores records.
+// server is a DHT server: a node that stores the records of other nodes.
 type server struct {
 	at position
 	id peer.ID
@@ -58,11 +58,11 @@ type server struct {
 
 func serverOf(id peer.ID) server { return server{positionOf([]byte(id)), id} }
 
-// span is the records from one index of a list up to, but without, another.
+// span is the records of a list from index from up to, but not including, index to.
 type span struct{ from, to int }
 
-// assign returns for each server the records to which it is one of the closest: each record goes to
-// as many servers as copies says. Both lists are sorted by position.
+// assign gives each record to the copies servers that are closest to it, and returns the records of
+// each server. Both lists are sorted by position.
 func assign(records []record, servers []server, copies int) map[peer.ID][]span {
 	out := make(map[peer.ID][]span)
 	// walk gives the records of s to n of the servers. Above bit, the positions of the servers are
@@ -107,7 +107,8 @@ func positions(records []record, spans []span) []position {
 
 func allPositions(records []record) []position { return positions(records, []span{{0, len(records)}}) }
 
-// checksum returns the sum of some positions. They are hashes, so other ones have another sum.
+// checksum returns the sum of some positions. Positions are hashes, so a different set has a
+// different sum.
 func checksum(list []position) (sum position) {
 	for _, at := range list {
 		sum += at

@@ -18,7 +18,8 @@ func (d *DHT) Provide(blob digest.Digest) {
 		if d.cfg.Seed || before < d.cfg.ZoneAnnouncers {
 			return gatherDelay
 		}
-		// The whole zone may just have got the blob. Its servers hear from eight nodes a second.
+		// The whole zone may just have got the blob. The delay is spread so that its servers hear
+		// from eight nodes a second.
 		return 3*gatherDelay + rand.N(time.Duration(of)*time.Second/8+1)
 	})
 }
@@ -30,8 +31,8 @@ func (d *DHT) ProvidePart(blob digest.Digest) { d.own.addPart(blob, d.cfg.Record
 func (d *DHT) Withdraw(blob digest.Digest) { d.own.withdraw(blob) }
 
 const (
-	retryFirst = 5 * time.Second  // from a first failure to the next round; then doubles
-	settleTime = 30 * time.Second // from a round to one that a change of the mesh causes, at least
+	retryFirst = 5 * time.Second  // from a first failure to the next round; doubles with each failure
+	settleTime = 30 * time.Second // least time between a round and one that a change of the mesh causes
 )
 
 // rounds says when the next round is due, in which this node renews all its records.
@@ -44,9 +45,10 @@ type rounds struct {
 	retry   time.Duration // wait after the last failure, 0 after a round without one
 }
 
-// due reports whether it is time for a round. That is early if the mesh has grown or shrunk by a
-// quarter, because then many records belong to other servers, or if it has become large. A node of a
-// large mesh knows too few of the members to tell its size, and relies on round.check.
+// due reports whether it is time for a round. A round is due early if the mesh has become large. It
+// is also due early if the mesh has grown or shrunk by a quarter, because many records then belong
+// to other servers. A node of a large mesh knows too few of the members to tell its size, and
+// relies on round.check.
 func (r *rounds) due(now time.Time, members int) bool {
 	fewer, more := min(members, r.members), max(members, r.members)
 	moved := fewer < r.large && (4*more >= 5*fewer || members >= r.large) && now.Sub(r.last) >= settleTime

@@ -17,9 +17,9 @@ const (
 	providerShare = 16
 )
 
-// recordStore keeps the records in memory that old nodes send one by one. The keys of kad-dht are
+// recordStore keeps in memory the records that old nodes send one by one. The keys of kad-dht are
 // /providers/BLOB/PROVIDER. The records of a blob are in a map of their own, because kad-dht asks
-// for them with each search (in its default map that takes 58 ms at 200,000 records).
+// for them with each search. In its default map that takes 58 ms at 200,000 records.
 type recordStore struct {
 	most int // records
 

@@ -10,12 +10,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// repairInterval is the time between two looks at the suspect servers. A server that is not
-// connected gets as long to restart before it is dialed.
+// repairInterval is the time between two checks of the suspect servers. A server that is not
+// connected gets the same time to restart before it is dialed.
 const repairInterval = 15 * time.Second
 
-// suspects has the nodes that may lack records of this node: a connection to them has closed, as it
-// does when they restart, or they have missed an update. Each round starts without any.
+// suspects has the nodes that may have lost records of this node. A node is a suspect if it has
+// missed an update, or if a connection to it has closed, as happens when it restarts. Each round
+// starts without suspects.
 type suspects struct {
 	mu    sync.Mutex // guards nodes
 	nodes map[peer.ID]suspect
@@ -24,9 +25,9 @@ type suspects struct {
 type suspect struct {
 	since time.Time // zero once the node has been asked
 	lost  bool      // it has not answered
-	// dialWasUseless is true if a dial has found that the node is down or lacks no records. The node
-	// is not dialed again in this round. Otherwise a host at its limit of connections would close
-	// and dial them without end.
+	// dialWasUseless is true if a dial has found that the node is down or has all its records. The
+	// node is not dialed again in this round. Otherwise a host at its limit of connections would
+	// close and redial the same connections endlessly.
 	dialWasUseless bool
 }
 
@@ -45,14 +46,15 @@ func (s *suspects) reset() {
 	s.nodes = make(map[peer.ID]suspect)
 }
 
-// hasAny reports whether one of some nodes is a suspect.
+// hasAny reports whether any of the given nodes is a suspect.
 func (s *suspects) hasAny(ids []peer.ID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.ContainsFunc(ids, func(id peer.ID) bool { return !s.nodes[id].since.IsZero() })
 }
 
-// takeDue returns the servers to ask now, and forgets the nodes that are no servers.
+// takeDue returns the suspect servers to ask now. It forgets suspects that are not servers of this
+// node's records.
 func (s *suspects) takeDue(m *serverMap, connected func(peer.ID) bool) (due []server) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,8 +15,9 @@ const (
 	largeSample = 16
 )
 
-// check reports whether an eighth of the servers are of no use any more. Until then, about one record in
-// 500 has lost all its servers. A round is also needed when a part of the mesh is back.
+// check reports whether a new round is needed. It is when an eighth of the servers have failed; at
+// that point about one record in 500 has lost all its servers. A round is also needed when a part
+// of the mesh that was unreachable is back.
 func (r *sparseRound) check(ctx context.Context) (needsRound bool) {
 	neighbourLost := r.suspects.hasAny(r.neighbours)
 	r.suspects.reset()

@@ -25,7 +25,7 @@ type serverMap struct {
 	met      []peer.ID // the nodes that were connected when the round began
 }
 
-// region is the positions whose first bits are those of at.
+// region is the positions that share their first bits bits with at.
 type region struct {
 	at   position
 	bits int
@@ -56,7 +56,7 @@ func (m *serverMap) add(id peer.ID) {
 	}
 }
 
-// knows reports whether a node was in the mesh in time for the round.
+// knows reports whether this node knew of another node in time for the round.
 func (m *serverMap) knows(id peer.ID) bool {
 	return slices.Contains(m.met, id) || slices.ContainsFunc(m.servers, func(k server) bool { return k.id == id })
 }
@@ -92,7 +92,8 @@ func (d *DHT) explore(ctx context.Context, m *serverMap, records []record) error
 		for _, id := range closest {
 			// We now know all nodes that are closer to the key than the farthest of these.
 			found.bits = min(found.bits, commonBits(positionOf([]byte(id)), r.at)+1)
-			// The search has dialed each of them. Other nodes name dead ones for some minutes.
+			// The search has dialed each of them, so an unconnected one is dead. Other nodes go on
+			// naming dead nodes for some minutes.
 			if d.isConnected(id) {
 				m.add(id)
 			}
@@ -116,5 +117,5 @@ func (d *DHT) closestPeers(ctx context.Context, r record) (closest []peer.ID, al
 	if len(closest) == 0 || ctx.Err() != nil {
 		return nil, false, errors.Join(kb.ErrLookupFailure, err)
 	}
-	return closest, err == nil && len(closest) < bucket, nil // a search that took too long is good enough
+	return closest, err == nil && len(closest) < bucket, nil // a search that timed out is good enough
 }

@@ -31,7 +31,7 @@ type sparseRound struct {
 type share struct {
 	contact
 
-	turn    chan struct{} // is full while an update is sent, and guards the fields below
+	turn    chan struct{} // holds a value while an update is sent, and guards the fields below
 	sent    *lease        // what the server should have; nil until it has dropped the records of earlier rounds
 	example record        // one of the records that it has got
 }

@@ -28,9 +28,9 @@ func (g *Gossip) Announce(d digest.Digest, holding bool) {
 	wake(g.wakeFlush)
 }
 
-// announceDelay returns how long this node waits before it announces a blob. Many members of a
-// zone may be about to announce the same blob. The highest ranked do it at once, and the others
-// wait for their turn. By then they usually have heard of it. mu is held.
+// announceDelay returns how long this node waits before it announces a blob. Many members of a zone
+// may be about to announce the same blob. The highest ranked do it at once, and the others wait for
+// their turn. By then they have usually heard enough announcements of the blob. mu is held.
 func (g *Gossip) announceDelay(d digest.Digest) time.Duration {
 	before, _ := g.zoneRank(d)
 	return time.Duration(min(before/announcersPerZone, maxTurn)) * turnDelay
@@ -42,7 +42,7 @@ func (g *Gossip) runPublisher(ctx context.Context) error {
 	const gather = 20 * time.Millisecond // announcements made within this time share a message
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
-	isGathering := false // further announcements must not put the message off
+	isGathering := false // further announcements must not delay the message
 	for {
 		select {
 		case <-ctx.Done():
@@ -61,9 +61,9 @@ func (g *Gossip) runPublisher(ctx context.Context) error {
 }
 
 // publishQueued publishes this node's announcements that are due: in the zone, and if this node is
-// a relay or a seed, also on the backbone. It leaves out that this node holds a blob if enough other
-// members of the zone have announced the same meanwhile. It returns the time until the next
-// announcement is due.
+// a relay or a seed, also on the backbone. It drops an announcement that this node holds a blob if
+// enough other members of the zone have announced that blob meanwhile. It returns the time until
+// the next announcement is due.
 func (g *Gossip) publishQueued(ctx context.Context) time.Duration {
 	now := time.Now()
 	g.mu.Lock()
@@ -83,9 +83,9 @@ func (g *Gossip) publishQueued(ctx context.Context) time.Duration {
 	return wait
 }
 
-// publishHave publishes h on a topic, without the items that were announced there often enough
-// lately. For this node's own items in its zone, announcersPerZone times are enough; for all
-// others, once. If the topic has no peers, nothing is published or counted.
+// publishHave publishes h on a topic, without the items that were recently announced there often
+// enough. For this node's own items in its zone, that is announcersPerZone times. For all other
+// items it is once. If the topic has no peers, nothing is published or counted.
 func (g *Gossip) publishHave(ctx context.Context, h have, backbone bool) {
 	topic := g.topic(backbone)
 	if len(topic.ListPeers()) == 0 {

@@ -22,8 +22,8 @@ func (g *Gossip) notify(id peer.ID, v outcome) {
 	}
 }
 
-// noticeSelf reports addresses in a presence that claims to be of this node, but that it does not
-// have. mu is held.
+// noticeSelf calls Config.SelfSeen if a presence claims to describe this node, but has addresses
+// that this node does not have. mu is held.
 func (g *Gossip) noticeSelf(p presence) {
 	if p.ID != g.self || p.Leaving {
 		return

@@ -24,10 +24,11 @@ type Coordinate struct {
 	Error  float32 // the node's estimate of the relative error: 0 = exact, 1.5 = unknown
 }
 
-// valid reports whether the numbers are finite and within the limits. Whether they are true, only
-// a measurement of round trips can show.
+// valid reports whether the numbers are finite and within the limits. It cannot tell whether they
+// are true; that would take a measurement of round trips.
 func (c Coordinate) valid() bool {
-	within := func(f float32, low, high float64) bool { return float64(f) >= low && float64(f) <= high } // NaN is not
+	// false for NaN
+	within := func(f float32, low, high float64) bool { return float64(f) >= low && float64(f) <= high }
 	for _, f := range c.Vec {
 		if !within(f, -maxSeconds, maxSeconds) {
 			return false

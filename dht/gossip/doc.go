@@ -62,9 +62,9 @@
 // once they are connected again. Earlier releases do neither, so watchers do not report them. A
 // watcher reports a member only once for each loss of its connection.
 //
-// Watchers wait longer the lower they rank, up to four minutes in a zone of 5,000. That bounds the
-// reports, and the presences after a split, to about 20 a second. Relays rank first and are reported
-// within seconds. A zone that is cut off as a whole causes no reports.
+// The lower a watcher ranks, the longer it waits: up to four minutes in a zone of 5,000. That
+// limits the reports, and the presences after a split, to about 20 a second. Relays rank first and
+// are reported within seconds. A zone that is cut off as a whole causes no reports.
 //
 // # Messages
 //
@@ -79,7 +79,7 @@
 //	            algorithm (1 sha256, 2 sha512), sum
 //
 // A presence with 0 milliseconds and without flag 4 is a report that the member is missing. Its seq
-// is what the member's clock gave when the watcher lost it.
+// is the time on the member's clock at which the watcher lost it.
 //
 // The address /p2p-circuit means that members cannot dial the node (see node/reach).
 //

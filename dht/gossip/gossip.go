@@ -53,8 +53,8 @@ type Config struct {
 	MemberLost func(peer.ID)
 	// MemberLeft is called after MemberLost if the member has said goodbye.
 	MemberLeft func(peer.ID)
-	// SelfSeen is called when members know this node at an address that it does not have. That may be
-	// an old one, or another host with a copy of this node's key.
+	// SelfSeen is called when members know this node at an address that it does not have. That may
+	// be an old address, or that of another host with a copy of this node's key.
 	SelfSeen func([]ma.Multiaddr)
 	// RelayChanged is called when this node becomes a relay of its zone, and when it stops being
 	// one.
@@ -107,7 +107,7 @@ type Gossip struct {
 
 	helloQueue  chan network.Conn // dialed connections that need a hello
 	helloLimit  *rate.Limiter     // see needsHello
-	stopServing func()            // ends the answers to hellos and notices of others
+	stopServing func()            // stops serving hellos and notices
 
 	wakeCallbacks chan struct{} // signals new callbacks; capacity 1, as the next two
 	wakeFlush     chan struct{} // signals new announcements or forwards
@@ -182,7 +182,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 
 // leave tells all zones that this node leaves, and stops pubsub.
 func (g *Gossip) leave() {
-	g.sayGoodbye() // first, because older releases take it for an ordinary hello
+	g.sayGoodbye() // first, because older releases take the goodbye for an ordinary hello
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	p := g.presence()

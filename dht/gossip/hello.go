@@ -95,7 +95,8 @@ func (g *Gossip) needsHello(id peer.ID) bool {
 	return !g.IsLarge() || g.host.ConnManager().IsProtected(id, "") || g.helloLimit.Allow()
 }
 
-// greetLastingPeers greets the members whose connection began without a hello and is now meant to last.
+// greetLastingPeers sends a hello to members whose connection began without one, and is now
+// protected from being closed as idle.
 func (g *Gossip) greetLastingPeers() {
 	conns := slices.DeleteFunc(g.host.Network().Conns(), func(c network.Conn) bool {
 		return time.Since(c.Stat().Opened) < housekeeping || !g.host.ConnManager().IsProtected(c.RemotePeer(), "")
@@ -118,8 +119,8 @@ func (g *Gossip) queueHello(c network.Conn) {
 	}
 }
 
-// greetAll sends a hello to all connected peers, because this node has other addresses now. Peers
-// believe only a hello about a node that they are connected to.
+// greetAll sends a hello to all connected peers, because this node has other addresses now. A peer
+// that is connected to this node accepts new addresses only from a hello, not from gossip.
 func (g *Gossip) greetAll() {
 	log.Infow("this node has other addresses now", "addrs", g.host.Addrs())
 	for _, id := range g.host.Network().Peers() {

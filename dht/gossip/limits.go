@@ -16,7 +16,8 @@ type neighbourLimits struct {
 }
 
 // peerLimits limits the messages that one neighbour may forward, the reports among them, and the
-// warnings about it in the log. Each false report causes a presence, so reports leave room for those.
+// warnings about that neighbour in the log. Reports have a lower limit, because each false report
+// causes a presence that needs room too.
 type peerLimits struct{ messages, reports, warnings *rate.Limiter }
 
 // allow reports whether the neighbour may forward one more message.

@@ -10,7 +10,7 @@ import (
 
 const maxMembers = 20000 // new members beyond this number are ignored
 
-// Member is a node of the mesh as it last updated itself.
+// Member is a node of the mesh, as it last described itself.
 type Member struct {
 	ID       peer.ID
 	Zone     string
@@ -34,7 +34,8 @@ type member struct {
 	missingSince time.Time // since when this watched member is not connected
 	unrefuted    bool      // the topic has had a report about it, and no presence since
 
-	// helloSeq is the sequence number of its last hello, which came at helloAt. They tell its clock.
+	// helloSeq is the sequence number of the member's last hello, which came at helloAt. Together
+	// they give the time on the member's clock.
 	helloSeq uint64
 	helloAt  time.Time
 }

@@ -60,8 +60,8 @@ func (p presence) encode() []byte { return encode(kindPresence, p.fields) }
 
 func (h have) encode() []byte { return encode(kindHave, h.fields) }
 
-// encode returns a message. The fields of this node's own messages are valid, and those of others were
-// when they came.
+// encode returns an encoded message. It cannot fail: the fields of this node's own messages are
+// valid, and those of other nodes were checked when they came.
 func encode(kind byte, fields func(*codec.Codec)) []byte {
 	c := codec.Writer([]byte{kind})
 	fields(c)

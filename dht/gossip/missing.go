@@ -8,8 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// A report says that a member is missing. It is that member's presence, sent by a watcher, without
-// a time for the next one. Earlier releases forward it, and forget the member unless they hear of it
+// A report says that a member is missing. A watcher sends it as that member's presence, without a
+// time for the next one. Earlier releases forward it, and forget the member unless they hear of it
 // again. This file has what a node does with reports; watch.go decides when to send one.
 
 const (
@@ -19,7 +19,7 @@ const (
 	maxNotices       = 16 // streams of reportedProtocol served at the same time
 )
 
-// asReport returns the report for a member that has been missing since its clock gave seq.
+// asReport returns the report for a member that went missing when its clock showed seq.
 func (p presence) asReport(seq uint64) presence {
 	p.Seq = seq
 	p.Every = 0
@@ -65,8 +65,8 @@ func (g *Gossip) handleReport(report presence, data []byte, backbone bool) {
 	}
 }
 
-// refute makes this node send its presence soon, because the mesh has heard that it is gone.
-// However often that is said, it sends at most about one presence a second.
+// refute makes this node send its presence soon, because the mesh has heard that the node is gone.
+// However many reports come, the node sends at most about one presence a second.
 func (g *Gossip) refute() { wake(g.wakePresence) }
 
 // answerNotice refutes a report that this node has missed, because it was cut off.

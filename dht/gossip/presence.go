@@ -133,10 +133,10 @@ func (g *Gossip) nextSeq() uint64 {
 	return g.seq
 }
 
-// handlePresence applies a presence from a topic to the table of members. A relay also queues
-// presences from the backbone for its own zone: from members of other zones, if they are leaving
-// or isContact selects them. It queues the goodbyes of its own zone for the backbone, because a host
-// of a large mesh may have no neighbour there.
+// handlePresence applies a presence from a topic to the table of members. A relay also forwards
+// some presences. From the backbone into its zone it forwards those of other zones' members that
+// are leaving or that isContact selects. From its zone to the backbone it forwards goodbyes,
+// because a host of a large mesh may have no neighbour on the backbone.
 func (g *Gossip) handlePresence(p presence, data []byte, backbone bool) {
 	p.Addrs = g.cfg.AddrFilter(p.Addrs)
 	now := time.Now()

@@ -14,8 +14,9 @@ type tracer struct {
 }
 
 // OnClosedOutboundStream is called when pubsub takes a peer out of its meshes, usually because the
-// peer has disconnected. pubsub protects the connections of mesh peers, but ends that only when it
-// prunes one. So no later connection to this peer would ever close as idle.
+// peer has disconnected. pubsub protects the connections of mesh peers, but ends the protection
+// only when it prunes a peer. This method ends it too, or no later connection to the peer would
+// ever close as idle.
 func (t tracer) OnClosedOutboundStream(id peer.ID) {
 	for _, topic := range t.topics {
 		t.conns.Unprotect(id, "pubsub:"+topic)

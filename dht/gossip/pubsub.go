@@ -29,7 +29,7 @@ func (g *Gossip) join(ctx context.Context) error {
 		pubsub.WithPeerOutboundQueueSize(128),
 		pubsub.WithRawTracer(tracer{&g.traffic, g.host.ConnManager(), names}),
 		pubsub.WithAppSpecificRpcInspector(func(from peer.ID, rpc *pubsub.RPC) error {
-			g.traffic.in.Add(int64(rpc.Size())) // before the frame grows
+			g.traffic.in.Add(int64(rpc.Size())) // before repeat adds to the frame
 			g.subscriptions.repeat(from, rpc)
 			return nil
 		}),

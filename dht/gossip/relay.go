@@ -14,10 +14,10 @@ import (
 // it to expire would take too long: half an hour in a zone of a thousand.
 const relayTimeout = 20 * time.Second
 
-// isRelay reports whether this node should be a relay of its zone: whether fewer than n living
-// members rank above it. To know that, the node has to stay connected to the watched members. These
-// are the next ones above it, until 2n are alive. So if all relays die at once, their successors notice.
-// About 2n nodes watch each member, in a zone of any size.
+// isRelay reports whether this node should be a relay of its zone, which it should if fewer than n
+// living members rank above it. To know that, the node has to stay connected to the watched
+// members: the next members above it in rank, up to 2n living ones. So if all relays die at once,
+// their successors notice. About 2n nodes watch each member, in a zone of any size.
 func (t *table) isRelay(zone string, n int, now time.Time) (relay bool, watched []peer.ID) {
 	self := &member{rank: rank(zone, t.self)}
 	self.ID = t.self

@@ -13,9 +13,9 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// A watcher acts when a connection has been lost, or back, for watchDelay plus rankDelay for each
-// member that ranks above the watcher. So relays come first, and however many members go or return
-// at once, a zone hears of about 20 a second.
+// A watcher acts once a connection has been lost, or has been back, for some time. That time is
+// watchDelay, plus rankDelay for each member that ranks above the watcher. So relays are reported
+// first, and a zone hears of about 20 members a second, however many go or return at once.
 const (
 	watchDelay = 3 * time.Second
 	rankDelay  = 50 * time.Millisecond
@@ -63,7 +63,7 @@ func (w watch) duty(m *member, above int, now time.Time) duty {
 	return reportMember
 }
 
-// seqAt returns the sequence number that the member's own clock gave at some time.
+// seqAt returns the sequence number that the member's own clock showed at the time at.
 func (m *member) seqAt(at time.Time) uint64 {
 	return m.helloSeq + uint64(max(at.Sub(m.helloAt).Milliseconds(), 0))
 }
@@ -74,8 +74,9 @@ type watcher struct {
 	watches map[peer.ID]watch
 }
 
-// check looks at the connections to the watched members, which come nearest in rank first, and starts
-// what is due in tasks. It keeps to the nearest ones, so a node that is cut off reports only a few.
+// check looks at the connections to the watched members, and starts the reports and notices that
+// are due in tasks. watched has the members nearest in rank first. check looks only at the nearest
+// ones, so a node that is cut off reports only a few.
 func (w *watcher) check(ctx context.Context, watched []peer.ID, tasks *errgroup.Group) {
 	g, now := w.g, time.Now()
 	watched = watched[:min(len(watched), 2*g.cfg.Relays)]
