@@ -9,7 +9,8 @@
 // replaced, the core gets Reconnected instead. If the peer had no room for a connection, it gets
 // TurnedAway.
 //
-// If a peer sends nothing after a message to it, Config.Unanswered has it checked.
+// If a peer sends nothing after a message to it, Config.Unanswered is called, so that the caller
+// can check whether the peer is alive.
 //
 // A peer's zone comes from the topology (SetMember) or from the peer's card. Peers without a known
 // zone are never named to the core.

@@ -35,8 +35,8 @@ func toOlder(spoken protocol.ID, msg swarm.Message) swarm.Message {
 	return msg
 }
 
-// fromOlder returns what a message means if it has come by an older protocol. ok is false if it
-// means nothing.
+// fromOlder translates a message that has come by an older protocol into what it means today. ok is
+// false if the message has to be ignored.
 func fromOlder(spoken protocol.ID, msg swarm.Message) (_ swarm.Message, ok bool) {
 	switch m := msg.(type) {
 	case swarm.Arriving:

@@ -40,8 +40,8 @@ type Config struct {
 	Receive func(ctx context.Context, from peer.ID, m swarm.Message)
 	// Go runs a function in a goroutine, or returns false if the node is stopping.
 	Go func(func()) bool
-	// Unanswered is told of a peer that has sent no message for answerTime after it was sent one.
-	// Not every message has an answer, so the peer may be well. It must not wait.
+	// Unanswered is called for a peer that has sent no message for answerTime after it was sent
+	// one. Not every message has an answer, so the peer may be healthy. Unanswered must not wait.
 	Unanswered func(peer.ID)
 	// Fetching reports whether this node still fetches a blob. The streams to its peers for that blob
 	// stay open, however idle they are, and keep their connections open.
@@ -290,8 +290,9 @@ func (p *Peers) setCard(id peer.ID, c wire.Card) {
 }
 
 // messagesLost tells the core that messages to or from a peer may have been lost. on is the
-// connection of the stream that broke, nil if none was open. Unless another connection has replaced
-// that one, the core loses the peer, and gets it as a new member if it is still connected.
+// connection of the stream that broke, nil if none was open. If another connection has replaced
+// that one, the core gets Reconnected. Otherwise it gets MemberLost, and then Member if the peer is
+// still connected.
 func (p *Peers) messagesLost(id peer.ID, on network.Conn) {
 	if on != nil && on.IsClosed() && p.isConnected(id) {
 		p.cfg.Post(swarm.Reconnected{ID: swarm.PeerID(id)})

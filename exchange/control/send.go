@@ -42,9 +42,9 @@ const protocol5 protocol.ID = "/meshd/swarm/5"
 // and Probe, nor swarm.OriginNearer.
 const protocol4 protocol.ID = "/meshd/swarm/4"
 
-// Ids of the control streams with still older nodes. They send and take only whole pieces, so swarm.Arriving
-// neither goes to them nor counts if it comes from them. With protocols 2 and 1 they do not know
-// swarm.OriginSpeed either.
+// These are the ids of the control streams with still older nodes. Those nodes send and accept only
+// whole pieces, so swarm.Arriving is not sent to them, and is ignored if it comes from them. Nodes
+// with protocols 2 and 1 do not know swarm.OriginSpeed either.
 const (
 	protocol3 protocol.ID = "/meshd/swarm/3"
 	protocol2 protocol.ID = "/meshd/swarm/2"
@@ -118,8 +118,8 @@ func (p *Peers) Send(ctx context.Context, to peer.ID, m swarm.Message) bool {
 	return false
 }
 
-// takes reports whether a message may be sent to a peer. The newer messages need a stream that is known
-// to carry them.
+// takes reports whether a message may be sent to a peer. Newer types of message may be sent only if
+// the peer is known to speak a protocol that has them.
 func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 	var oldest protocol.ID
 	switch m := m.(type) {
@@ -153,8 +153,8 @@ func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 	return isAtLeast(r.out.protocol, oldest)
 }
 
-// speaks reports whether a peer speaks a protocol or a newer one: on a stream that is open or,
-// without one, by what it has said when it connected.
+// speaks reports whether a peer speaks a protocol or a newer one. It goes by the peer's open stream
+// or, if there is none, by the protocols that the peer named when it connected.
 func (p *Peers) speaks(id peer.ID, oldest protocol.ID) bool {
 	var spoken protocol.ID
 	p.mu.Lock()
@@ -215,8 +215,8 @@ func (o *outStream) encode(m swarm.Message) {
 	}
 }
 
-// setProtocol notes the protocol of a stream that has just opened. Messages from before that were
-// encoded for the oldest protocol, so it encodes them again.
+// setProtocol notes the protocol of a stream that has just opened. Messages that were queued before
+// then were encoded for the oldest protocol, so it encodes them again.
 func (o *outStream) setProtocol(spoken protocol.ID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -20,9 +20,8 @@ const (
 	// maxYield is the longest time that a background chunk may take while the foreground is busy,
 	// as a multiple of its time at the full rate.
 	maxYield = 20
-	// maxDebt limits how far Charge may run ahead of the rate. Once it has counted as many bytes
-	// in advance as the rate allows in this time, it ignores further ones until Wait has made up
-	// for some.
+	// maxDebt limits how far Charge may run ahead of the rate. Once Charge has counted the bytes of
+	// this much time in advance, it ignores further bytes until Wait has made up for some.
 	maxDebt = time.Second
 )
 

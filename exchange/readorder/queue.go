@@ -16,8 +16,9 @@ import (
 // sampleInterval is how often the responses of an image are measured.
 const sampleInterval = span / 4
 
-// maxRoundTrip is the distance beyond which nothing waits. A response that has waited needs many
-// round trips to get up to speed again, and a rate has to be measured over two at least.
+// maxRoundTrip is the longest round trip to a registry at which responses are made to wait. A
+// response that has waited needs many round trips to get up to speed again, and a rate has to be
+// measured over at least two.
 const maxRoundTrip = span / 2
 
 // Queues has the responses that are being read, by image. The zero value is ready, and it is safe
@@ -27,7 +28,8 @@ type Queues struct {
 	byImage map[image]*queue
 }
 
-// image names the blobs whose responses have an order. A blob that is no layer stands alone.
+// image names the blobs whose responses are ordered together. A blob that is not a layer forms a
+// group of its own.
 type image struct {
 	origin swarm.OriginRef
 	id     uint32
@@ -61,8 +63,8 @@ func imageOf(f swarm.FetchOrigin) image {
 	return image{origin: f.Origin, id: f.Layer.Image}
 }
 
-// Add puts the response to a fetch into its place. The caller reads the result in place of body,
-// and calls End.
+// Add adds the response to a fetch to the queue of its image. The caller reads the result in place
+// of body, and calls End.
 func (qs *Queues) Add(f swarm.FetchOrigin, body io.Reader, socket *Socket) *Response {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
@@ -74,7 +76,7 @@ func (qs *Queues) Add(f swarm.FetchOrigin, body io.Reader, socket *Socket) *Resp
 		q = &queue{ended: make(chan struct{})}
 		qs.byImage[imageOf(f)] = q
 	}
-	q.sample() // the time so far has passed without this response
+	q.sample() // first measure the time that has passed without this response
 	r := &Response{body: body, socket: socket, fetch: f, queues: qs, queue: q}
 	q.responses = append(q.responses, r)
 	slices.SortStableFunc(q.responses, func(a, b *Response) int {

@@ -31,7 +31,8 @@ func (s *Socket) SetWakeSize(bytes int) {
 	}
 }
 
-// state returns the zero value if the kernel does not tell. Waiting then looks more costly than it is.
+// state returns the state of the socket, or the zero value if the kernel does not report it.
+// Waiting then looks more costly than it is.
 func (s *Socket) state() (state tcpstate.State) {
 	if c := s.conn.Load(); c != nil {
 		state, _ = tcpstate.Of(*c)

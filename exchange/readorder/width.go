@@ -7,12 +7,12 @@ const (
 	span = 100 * time.Millisecond
 	// enough is the share of the full rate that fewer responses have to bring.
 	enough = 0.9
-	// growth is by how much a rate has to rise to show that TCP was not up to speed before.
+	// growth is the factor by which a rate has to rise to show that TCP was not up to speed before.
 	growth = 1.25
 	// rateMemory is how long the full rate counts before it is measured again.
 	rateMemory = 10 * time.Second
-	// firstPause and maxPause bound the time after which one response is tried again, if it has not
-	// brought enough. Each try that fails costs about two spans.
+	// firstPause and maxPause bound the pause before reading a single response is tried again,
+	// after that was too slow. Each try that fails costs about two spans.
 	firstPause, maxPause = 2 * time.Second, time.Minute
 )
 
@@ -39,8 +39,9 @@ const (
 	readingAll              // all, because fewer did not bring enough
 )
 
-// width finds out how many responses have to be read at a time. It measures the rate of all, and
-// then tries one, two and all again, until they bring enough. The zero value is measuring.
+// width finds out how many responses have to be read at a time. It measures the rate with all of
+// them. It then tries one, two and all again, until they bring enough of that rate. The zero value
+// is in the phase measuring.
 type width struct {
 	phase      phase
 	fullRate   float64 // bytes a second; while measuring, those of the last span
@@ -52,7 +53,7 @@ type width struct {
 	pause                     time.Duration
 }
 
-// allows reports whether a response is read that has some others before it.
+// allows reports whether a response may be read if the given number of responses come before it.
 func (w *width) allows(before int) bool {
 	switch w.phase {
 	case readingOne:
@@ -63,7 +64,7 @@ func (w *width) allows(before int) bool {
 	return true
 }
 
-// update takes a sample, made while there were some responses.
+// update adds a sample. responses is how many responses there were when it was taken.
 func (w *width) update(s sample, responses int) {
 	switch {
 	case w.phase != measuring && !s.at.Before(w.measureAt):
@@ -108,7 +109,8 @@ func (w *width) measure(s sample) {
 	w.measureAt = s.at.Add(rateMemory)
 }
 
-// compare allows more responses once the image is late by a span.
+// compare checks the rate of fewer responses against the full rate. It allows more responses once
+// the image has fallen behind by a span.
 func (w *width) compare(s sample) {
 	due := enough * w.fullRate * s.at.Sub(w.last.at).Seconds()
 	w.shortfall = max(w.shortfall+due-float64(s.arrived-w.last.arrived), 0)
@@ -122,14 +124,15 @@ func (w *width) compare(s sample) {
 	read, arrived := s.ratesSince(w.spanStart)
 	w.spanStart = s
 	switch {
-	case arrived > growth*w.fullRate: // all of them may bring still more
+	case arrived > growth*w.fullRate: // all responses together may be faster still
 		w.measureAgain(s)
 	case read >= enough*w.fullRate:
 		w.linkIsFull = true
 	}
 }
 
-// widen allows two responses if one has brought half of what is needed, and else all.
+// widen allows two responses if a single one has brought at least half of the needed rate.
+// Otherwise it allows all.
 func (w *width) widen(s sample) {
 	_, rate := s.ratesSince(w.tryStart)
 	if w.phase == readingOne && 2*rate >= enough*w.fullRate {

@@ -52,8 +52,8 @@ type stepKey struct {
 	peer peer.ID
 }
 
-// Step is one kind of work on a blob, or all requests to one peer: from the first begin to the last
-// end.
+// Step is one kind of work on a blob, or all requests to one peer. It lasts from the start of the
+// first request to the end of the last.
 type Step struct {
 	blob        *Blob
 	work        Work

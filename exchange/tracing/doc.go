@@ -23,9 +23,9 @@
 //
 // # Bounds
 //
-// There is a span for each kind of work and each peer, never for a piece. A peer can make this node
-// send at most maxOwned spans in groupIdle for what it asks for, with the spans of the blobs behind
-// them, whatever it writes into its headers.
+// There is a span for each kind of work and each peer, never for a piece. Whatever a peer writes
+// into its headers, its requests make this node send at most maxOwned spans in groupIdle, plus the
+// spans of the blobs that it asks for.
 //
 // # What spans say
 //

@@ -11,7 +11,7 @@ import (
 
 const (
 	groupIdle = 10 * time.Second // how long a group waits for more requests
-	groupAge  = time.Hour        // then the next request starts a new group
+	groupAge  = time.Hour        // after this age, the next request starts a new group
 	maxGroups = 4096
 	maxOwned  = 64 // groups of one owner
 )

@@ -26,7 +26,7 @@ const (
 type Tracer struct {
 	tracer     trace.Tracer
 	groups     groups
-	unfollowed *lru.Cache[digest.Digest, *Blob] // that have ended
+	unfollowed *lru.Cache[digest.Digest, *Blob] // blobs whose fetch has ended before any trace followed them
 }
 
 // New returns a Tracer that makes its spans with t.
