@@ -29,7 +29,7 @@ const (
 
 var (
 	errDropped = errors.New("blocks of the piece were dropped")
-	errStalled = errors.New("the rest of the piece does not come")
+	errStalled = errors.New("timed out waiting for the rest of the piece")
 )
 
 // arrival is a piece that comes from peers or the origin block by block. Each block is written to the
@@ -181,7 +181,7 @@ func (a *arrival) disprove(err error) error {
 	if len(from) == 1 {
 		return err
 	}
-	return failure(swarm.FailedBusy, "blocks from %d answers: %w", len(from), err)
+	return failure(swarm.FailedBusy, "blocks from %d responses: %w", len(from), err)
 }
 
 // checkArrival is called when a whole piece has come in another way, before it overwrites the

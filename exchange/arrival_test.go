@@ -440,7 +440,7 @@ func TestTwoSendersOfOnePiece(t *testing.T) {
 	}
 	r.checkPiece()
 	if in, twice := r.Status().BytesIn.Zone, r.Status().DuplicateBytes; in != swarm.MinPieceSize+twice || twice != swarm.MinPieceSize-2*testBlock {
-		t.Errorf("%d bytes in, %d of them in vain", in, twice)
+		t.Errorf("%d bytes in, %d of them unused", in, twice)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 
 // ErrGaveWay ends a read whose blob takes the disk space that the client needs. Handle.WriteRange has
 // closed the handle by then.
-var ErrGaveWay = fmt.Errorf("the cache gives way to the client: %w", store.ErrNoSpace)
+var ErrGaveWay = fmt.Errorf("the client needs the disk space of the cached blob: %w", store.ErrNoSpace)
 
 // probePatience is how long the origin may take to prove that it would send the rest.
 const probePatience = 3 * time.Second

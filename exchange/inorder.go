@@ -69,8 +69,8 @@ func (rs *originRuns) awaitTurn(ctx context.Context, r *originRun, first swarm.P
 	}
 }
 
-// sendToHasher sends a piece that the run has read to the goroutine that hashes it. It returns false if
-// ctx ends first.
+// sendToHasher sends a piece that the run has read to the goroutine that hashes it. It returns
+// false if ctx ends first.
 func (r *originRun) sendToHasher(ctx context.Context, piece arrivedPiece, to chan<- arrivedPiece) bool {
 	if len(to) == cap(to) {
 		r.setWaiting(true)

@@ -95,7 +95,7 @@ func (x *Exchange) Expedite(ref oci.Ref, layer digest.Digest) {
 func (s *storage) endPrefetches() {
 	for _, p := range s.pulls.list() {
 		if p.state.partial() != nil && p.users.closePrefetched() {
-			s.storeFailed(p, fmt.Errorf("prefetch gives way to another blob: %w", store.ErrNoSpace))
+			s.storeFailed(p, fmt.Errorf("prefetch cancelled to make room for another blob: %w", store.ErrNoSpace))
 			select {
 			case <-p.finished:
 			case <-s.ended:

@@ -90,12 +90,12 @@ func TestSlowPeerIsReplacedByOrigin(t *testing.T) {
 	b.mustPull(want(d, int64(len(data))), data)
 	st := b.Status()
 	again := o.sent.Load() - before
-	t.Logf("%d bytes from the origin, %+v, %d in vain; in quarantine: %v", again, st.BytesIn, st.DuplicateBytes, st.Quarantined)
+	t.Logf("%d bytes from the origin, %+v, %d unused; in quarantine: %v", again, st.BytesIn, st.DuplicateBytes, st.Quarantined)
 	if again > int64(len(data)) || again < int64(len(data))-1<<20 {
 		t.Errorf("the origin sent %d of %d bytes to the second node", again, len(data))
 	}
 	if st.DuplicateBytes > 256<<10 {
-		t.Errorf("%d bytes came in vain", st.DuplicateBytes)
+		t.Errorf("%d bytes were not used", st.DuplicateBytes)
 	}
 	if len(st.Quarantined) != 1 || !strings.Contains(st.Quarantined[0].Why, "slower than other peers") {
 		t.Errorf("in quarantine: %v", st.Quarantined)
@@ -143,7 +143,7 @@ func TestOwnLimitIsNotBlamedOnPeers(t *testing.T) {
 		a.mustPull(want(d, -1), data)
 		b.mustPull(want(d, int64(len(data))), data)
 		if st := b.Status(); o.sent.Load() != int64(len(data)) || st.DuplicateBytes > 0 || len(st.Quarantined) > 0 {
-			t.Errorf("the registry sent %s copies, %d bytes came in vain; in quarantine: %v", copies(o, data), st.DuplicateBytes, st.Quarantined)
+			t.Errorf("the registry sent %s copies, %d bytes were not used; in quarantine: %v", copies(o, data), st.DuplicateBytes, st.Quarantined)
 		}
 	})
 }

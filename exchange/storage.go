@@ -166,9 +166,9 @@ type arrivedPiece struct {
 	from     Supplier
 }
 
-// keepPiece gives a piece to the pull's piece store, which wakes the readers. kept is false if the piece
-// was not needed: it was here already, the piece store has no use for it, or the pull has failed or
-// dropped all pieces since the piece was asked for. After an error the pull ends.
+// keepPiece gives a piece to the pull's piece store, which wakes the readers. kept is false if the
+// piece was not needed: it was here already, the piece store has no use for it, or the pull has
+// failed or dropped all pieces since the piece was asked for. After an error the pull ends.
 func (s *storage) keepPiece(ctx context.Context, p *pull, piece arrivedPiece) (kept bool, err error) {
 	for { // if the piece store is replaced meanwhile, the new one gets the piece
 		k := p.state.currentPieceStore()

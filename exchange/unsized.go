@@ -26,7 +26,7 @@ const (
 	spoolRate  = 1 << 10
 )
 
-var errTrickle error = &originError{swarm.OriginUnreachable, "origin sends next to nothing"}
+var errTrickle error = &originError{swarm.OriginUnreachable, "origin sends too slowly"}
 
 // unsizedRead is the progress of reading a blob whose size is unknown.
 type unsizedRead struct {
@@ -100,7 +100,7 @@ func (f *originFetch) spool(ctx context.Context, body OriginBody) (OriginBody, e
 	if err != nil {
 		return body, &storeError{err}
 	}
-	log.Infow("origin tells no length, reading the whole blob first", "blob", f.Digest, "origin", f.Origin.Registry)
+	log.Infow("origin sends no content length, reading the whole blob first", "blob", f.Digest, "origin", f.Origin.Registry)
 	n, err := f.fillSpool(ctx, file, body)
 	if err != nil {
 		_ = file.Close()

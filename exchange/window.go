@@ -9,9 +9,9 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// window is the piece store of a pull whose blob the disk refuses. It streams the blob through memory to
-// the local readers, and the core says which pieces to keep (swarm.SetWindow). Pieces that are on
-// disk already stay there, and peers get only those.
+// window is the piece store of a pull whose blob the disk refuses. It streams the blob through
+// memory to the local readers, and the core says which pieces to keep (swarm.SetWindow). Pieces
+// that are on disk already stay there, and peers get only those.
 //
 // The store cannot verify such a blob, so each reader checks the digest itself (prove). That is not
 // needed if the blob was verified, and the disk then failed to make it durable. A piece that is

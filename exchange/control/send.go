@@ -422,7 +422,7 @@ func writeCard(st network.Stream, c wire.Card) error {
 	}
 	_ = st.SetWriteDeadline(time.Now().Add(cardTimeout))
 	if _, err := st.Write(b); err != nil {
-		return fmt.Errorf("write card: %w", err)
+		return fmt.Errorf("write handshake: %w", err)
 	}
 	return nil
 }
@@ -430,7 +430,7 @@ func writeCard(st network.Stream, c wire.Card) error {
 func readCard(r *bufio.Reader) (wire.Card, error) {
 	frame, err := wire.ReadFrame(r, nil)
 	if err != nil {
-		return wire.Card{}, fmt.Errorf("read card: %w", err)
+		return wire.Card{}, fmt.Errorf("read handshake: %w", err)
 	}
 	return wire.DecodeCard(frame)
 }

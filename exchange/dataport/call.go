@@ -100,7 +100,7 @@ func pickUp(ctx context.Context, arrives <-chan net.Conn) (net.Conn, error) {
 		}
 		return c, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("no call has come: %w", context.Cause(ctx))
+		return nil, fmt.Errorf("peer did not connect back: %w", context.Cause(ctx))
 	}
 }
 
@@ -160,7 +160,7 @@ func (p *Port) call(ctx context.Context, id peer.ID, s secret) (net.Conn, error)
 		}
 		stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 		if err := ring(c, s.callID()); !stop() || err != nil {
-			return nil, errors.Join(fmt.Errorf("%s does not pick up at %s", id, addrs[i]), err, c.Close())
+			return nil, errors.Join(fmt.Errorf("%s did not accept the reverse connection at %s", id, addrs[i]), err, c.Close())
 		}
 		return c, nil
 	})

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// maxPeerConns is how many connections a node makes at most to the data port of one peer, not
-	// counting lines. A node uses either lines or these connections for a peer, not both.
+	// maxPeerConns is how many connections a node makes at most to the data port of one peer,
+	// not counting lines. For each peer, a node needs either lines or these connections.
 	maxPeerConns   = 8
 	idleTimeout    = time.Minute // after which a node closes an unused connection
 	readBufferSize = 16 << 10

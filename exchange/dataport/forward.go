@@ -72,7 +72,7 @@ func (f *forwarder) answer(ctx context.Context, from peer.ID, stream io.ReadWrit
 		return err
 	}
 	if !f.port.isMember(from) || !f.port.isMember(to) {
-		return errors.New("not both are connected and allowed in the mesh")
+		return errors.New("one of the two peers is not connected or not allowed in the mesh")
 	}
 	release, ok := f.slots.Try(string(from))
 	if !ok {

@@ -50,7 +50,8 @@ func (s *Store) runBorrowing(ctx context.Context) {
 	}
 }
 
-// borrowExternal replaces unsynced blobs by their external files, and returns how many it has tried.
+// borrowExternal replaces unsynced blobs by their external files, and returns how many it has
+// tried.
 func (s *Store) borrowExternal(ctx context.Context) int {
 	list := s.listUnsynced(func(e *entry) bool { return e.state == stateComplete && len(s.borrowed) < maxBorrowed })
 	for _, e := range list {

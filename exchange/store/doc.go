@@ -113,8 +113,8 @@
 // # Other places for complete blobs
 //
 // With Config.ExternalDir a Store serves blobs in place from the directory of another program
-// (external.go, borrow.go). Keeper is the interface of other storage for complete blobs, such as
-// buckets.
+// (external.go, borrow.go). Keeper (backend.go) is the interface of other storage for complete
+// blobs, such as buckets.
 //
 // # Concurrency
 //

@@ -48,7 +48,7 @@ func (s *Store) planEviction(need demand) (plan eviction, err error) {
 		freed += s.addVictims(&plan, need.class, above-freed, func(e *entry) bool { return !chosen[e] })
 	}
 	if over > freed {
-		return plan, fmt.Errorf("%w: %d bytes short even after evicting all that may go for it", refusal, over-freed)
+		return plan, fmt.Errorf("%w: %d bytes short even after evicting all blobs that may be evicted for it", refusal, over-freed)
 	}
 	return plan, nil
 }

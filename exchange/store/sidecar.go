@@ -44,7 +44,7 @@ func (o Outline) MarshalBinary() ([]byte, error) {
 		return nil, err
 	}
 	if len(o.Hashes) != l.pieces() || len(o.MediaType) > MaxMediaType {
-		return nil, fmt.Errorf("outline of %d hashes for %d pieces: %w", len(o.Hashes), l.pieces(), ErrInvalid)
+		return nil, fmt.Errorf("blob metadata has %d hashes for %d pieces: %w", len(o.Hashes), l.pieces(), ErrInvalid)
 	}
 	b := make([]byte, 0, headerFixed+len(o.MediaType)+4+(len(o.Hashes)+1)*sha256.Size)
 	b = header{l, o.MediaType}.append(b, sidecarMagic)
@@ -63,7 +63,7 @@ func (o *Outline) UnmarshalBinary(b []byte) error {
 	}
 	body := n + h.layout.pieces()*sha256.Size
 	if len(b) != body+sha256.Size || sha256.Sum256(b[:body]) != Hash(b[body:]) {
-		return fmt.Errorf("outline with a wrong checksum: %w", ErrInvalid)
+		return fmt.Errorf("blob metadata has a wrong checksum: %w", ErrInvalid)
 	}
 	*o = newOutline(h.layout, h.text)
 	for i := range o.Hashes {

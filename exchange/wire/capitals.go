@@ -8,9 +8,9 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// Messages take only lower case in the names of repositories. Registries and hubs of AI models have
-// capitals in theirs. So Org/Model is written as org/model/capitals.8800, where the last element has a
-// bit for each byte of the name.
+// Messages allow only lower case in the names of repositories, but some registries and hubs of AI
+// models use capitals. So Org/Model is written as org/model/capitals.8800, where the last element
+// has a bit for each byte of the name.
 
 const capitals = "/capitals."
 
@@ -42,7 +42,7 @@ func WithCapitals(name string) string {
 			out[i] = c - 'a' + 'A'
 		}
 	}
-	if string(out) == lower { // a repository that happens to be called so
+	if string(out) == lower { // a repository whose real name happens to have this form
 		return name
 	}
 	return string(out)

@@ -74,7 +74,8 @@ const (
 // have codes which pieces a node has of a blob of size bytes: nothing while the size is unknown.
 func have(c *codec.Codec, v *swarm.Bitmap, size int64) {
 	n := swarm.LayoutOf(size).Pieces()
-	if !c.Reading() && v.Len() > 0 && v.Len() != n { // without length: the sender has not begun to store the blob
+	// a bitmap of length 0 means that the sender has not begun to store the blob
+	if !c.Reading() && v.Len() > 0 && v.Len() != n {
 		c.Fail("bitmap of %d pieces for %d bytes", v.Len(), size)
 	}
 	if size < 0 || c.Err() != nil {

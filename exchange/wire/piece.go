@@ -31,7 +31,8 @@ func setBytes[T ~string | []byte](h http.Header, name string, value T) {
 	h[name] = []string{base64.RawStdEncoding.EncodeToString([]byte(value))}
 }
 
-// getBytes reads what setBytes wrote: from least to most bytes. Errors wrap ErrMalformed.
+// getBytes reads what setBytes wrote. The length must be between least and most bytes. Errors wrap
+// ErrMalformed.
 func getBytes(h http.Header, name string, least, most int) ([]byte, error) {
 	b, err := base64.RawStdEncoding.DecodeString(h.Get(name))
 	if err != nil || len(b) < least || len(b) > most {

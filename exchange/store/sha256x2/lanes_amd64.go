@@ -10,7 +10,7 @@ import (
 	"github.com/klauspost/cpuid/v2"
 )
 
-// lanesPayOff is false beside SHA instructions, where nobody has measured a gain.
+// lanesPayOff is false on processors with SHA instructions, where no gain has been measured.
 var lanesPayOff = !hasSHA
 
 // laneAssembly returns nil if the processor lacks the instructions, or GODEBUG forbids them.

@@ -10,7 +10,7 @@ import (
 // State is the inner state of SHA-256 after whole blocks. The zero State means that it is not known.
 type State [sha256.Size]byte
 
-// Known reports whether s is a state.
+// Known reports whether s is set.
 func (s State) Known() bool { return s != State{} }
 
 // crypto/sha256 marshals a hash as: magic | state [32] | unfinished block [64] | length u64. The hash

@@ -19,8 +19,9 @@ var assembly = []way{
 	{"AVX2", allowed("avx2") && cpuid.CPU.Supports(cpuid.AVX, cpuid.AVX2), withAVX2},
 }
 
-// allowed obeys the settings of GODEBUG that keep crypto/sha256 from using a feature of the
-// processor, and leaves hashing to that package in FIPS mode.
+// allowed reports whether the assembly may use a feature of the processor. It obeys the settings of
+// GODEBUG that keep crypto/sha256 from using that feature. In FIPS mode it allows none, which
+// leaves all hashing to crypto/sha256.
 func allowed(feature string) bool {
 	settings := strings.Split(os.Getenv("GODEBUG"), ",")
 	return !fips140.Enabled() && !slices.Contains(settings, "cpu."+feature+"=off") && !slices.Contains(settings, "cpu.all=off")
