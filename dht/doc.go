@@ -15,8 +15,8 @@
 //	DHT.Find, lookup        find.go        a third node looks a key up, with kad-dht
 //	datastore.Query         datastore.go   at the server: gives kad-dht the providers
 //
-// In a large mesh, sparseRound (sparse.go), findServers (keyspace.go) and check (sample.go) replace the
-// steps from explore to repair. Locate (locate.go) finds the addresses of a node.
+// In a large mesh, sparseRound (sparse.go), findServers (keyspace.go) and check (sample.go) replace
+// the steps from explore to repair. Locate (locate.go) finds the addresses of a node.
 //
 // key.go computes keys, table.go owns the kad-dht and its bucket size, members.go has the interface
 // to package gossip, records.go the records of old nodes, and stats.go the counters.
@@ -68,16 +68,16 @@
 // # Large meshes
 //
 // With a whole bucket of servers for each record, a few hundred blobs would connect a node to all
-// others. So from 200 known members on, a node cuts the key space into regions of at most ten nodes, and
-// gives all its records in a region to three of them. A search asks the ten or twenty nodes closest to
-// its key, so it meets these three, in every release. A round dials at most six servers for each blob,
-// and fewer than half of all nodes.
+// others. So from 200 known members on, a node cuts the key space into regions of at most ten
+// nodes, and gives all its records in a region to three of them. A search asks the ten or twenty
+// nodes closest to its key, so it meets these three, in every release. A round dials at most six
+// servers for each blob, and fewer than half of all nodes.
 //
-// These connections close again (package topology), so they tell nothing of restarts. Instead the node
-// checks two random servers every 15 s, and more if one of them or a neighbour has failed.
-// A round starts when an eighth of the sample are gone, have lost records, or have been displaced by
-// newcomers. Servers do not know which holders are dead, so a search dials the holders that they name.
-// If it finds none soon, it also asks the neighbours in its zone.
+// These connections close again (package topology), so they tell nothing of restarts. Instead the
+// node checks two random servers every 15 s, and more if one of them or a neighbour has failed. A
+// round starts when an eighth of the sample are gone, have lost records, or have been displaced by
+// newcomers. Servers do not know which holders are dead, so a search dials the holders that they
+// name. If it finds none soon, it also asks the neighbours in its zone.
 //
 // Holders of a popular blob could leave its announcement to a few others. They do not, because the
 // blob could not be found after those few had evicted it.

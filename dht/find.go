@@ -62,8 +62,9 @@ const (
 	maxNamed      = 1024 // holders that a search takes from servers
 )
 
-// findLiving calls tell with the providers of a key that are connected or take a connection, until it
-// has found Config.ZoneAnnouncers. The servers of a large mesh cannot tell which providers are dead.
+// findLiving calls tell with the providers of a key that are connected or take a connection, until
+// it has found Config.ZoneAnnouncers. The servers of a large mesh cannot tell which providers are
+// dead.
 func (d *DHT) findLiving(ctx context.Context, key cid.Cid, tell func([]peer.AddrInfo)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

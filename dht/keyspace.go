@@ -82,9 +82,9 @@ func (s *keySpace) dropped() []contact {
 // around returns the largest region around a position that has at most regionSize known nodes, and
 // the candidates to keep its records, the best first.
 //
-// Each provider orders the nodes of a region differently, which spreads the load of popular keys. One
-// server is in our zone if possible, in case the zone is cut off. If the region has too few nodes, the
-// closest ones outside it follow.
+// Each provider orders the nodes of a region differently, which spreads the load of popular keys.
+// One server is in our zone if possible, in case the zone is cut off. If the region has too few
+// nodes, the closest ones outside it follow.
 func (s *keySpace) around(at position) (region, []contact) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,10 +20,10 @@ const (
 	minCopies = 3
 )
 
-var errNoServer = errors.New("no node has taken some of the records")
+var errNoServer = errors.New("some records were not stored by any DHT server")
 
-// denseRound is a round in a small mesh. Each record goes to a whole bucket of servers, and the node
-// stays connected to them.
+// denseRound is a round in a small mesh. Each record goes to a whole bucket of servers, and the
+// node stays connected to them.
 type denseRound struct {
 	*DHT
 	servers *serverMap

@@ -9,7 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// A check asks smallSample servers. If there is a sign that nodes restart or leave, it asks largeSample.
+// A check asks smallSample servers. If there is a sign that nodes restart or leave, it asks
+// largeSample.
 const (
 	smallSample = 2
 	largeSample = 16
@@ -39,8 +40,8 @@ func (r *sparseRound) lostShare(ctx context.Context, n int) float64 {
 	return float64(len(lost)) / float64(max(len(sample), 1))
 }
 
-// checkServer fails if a server is gone, has restarted, or is no longer among the nodes that a search
-// for its records asks.
+// checkServer fails if a server is gone, has restarted, or is no longer among the nodes that a
+// search for its records asks.
 func (r *sparseRound) checkServer(ctx context.Context, s *share) error {
 	closer, err := r.askForCloser(ctx, s.contact, s.example.key(r.cfg.Zone))
 	if err != nil {

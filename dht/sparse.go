@@ -69,8 +69,8 @@ func (r *sparseRound) add(ctx context.Context, records []record) error {
 // sendFunc sends the records of a region to one of its servers. The caller has the share's turn.
 type sendFunc func(context.Context, *share, []record) error
 
-// eachRegion sends records, which are sorted by position, to the servers of their regions. It fails if
-// some have reached no server.
+// eachRegion sends records, which are sorted by position, to the servers of their regions. It fails
+// if some have reached no server.
 func (r *sparseRound) eachRegion(ctx context.Context, records []record, send sendFunc) error {
 	k, _ := r.table.current()
 	for _, id := range k.RoutingTable().ListPeers() {

@@ -158,7 +158,8 @@ func TestLocate(t *testing.T) {
 	})
 }
 
-// Whatever the size of the mesh, the servers of a key are among the nodes that a search for it asks.
+// Whatever the size of the mesh, the servers of a key are among the nodes that a search for it
+// asks.
 func TestServersAreCloseToTheirKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name, size := rapid.String().Draw(t, "name"), rapid.IntRange(0, 5000).Draw(t, "size")

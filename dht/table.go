@@ -20,8 +20,8 @@ const (
 
 // bucketFor returns the bucket size for a mesh of the given number of members; k is the current
 // bucket size, or 0 at the start. In a small mesh, 20 copies of a record would put it on nearly
-// every node. In a large mesh, searches ask more nodes, so that they reach servers despite newcomers.
-// Between sizes.NoLongerLarge and sizes.Large members the size stays as it is.
+// every node. In a large mesh, searches ask more nodes, so that they reach servers despite
+// newcomers. Between sizes.NoLongerLarge and sizes.Large members the size stays as it is.
 func bucketFor(members, k int, sizes meshsize.Sizes) int {
 	switch {
 	case members >= sizes.Large:

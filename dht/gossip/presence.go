@@ -102,7 +102,7 @@ func (g *Gossip) publishPresence(ctx context.Context) {
 	}
 	if g.Relay() {
 		if err := g.backbone.Publish(ctx, data); err != nil && ctx.Err() == nil {
-			log.Warnw("cannot publish presence on the backbone", "err", err)
+			log.Warnw("cannot publish presence to other zones", "err", err)
 		}
 	}
 }
