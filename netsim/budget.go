@@ -6,7 +6,8 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// raceLog is what a host's races against the registry have read, as seen from outside its core.
+// raceLog records what a host's races against the registry have read, as seen from outside its
+// core. A race reads in steps.
 type raceLog struct {
 	step   uint64       // the request of the last step
 	begun  []swarm.Time // when each race began
@@ -50,8 +51,8 @@ func (l *raceLog) notePiece(now swarm.Time, fetch uint64, bytes int64) {
 	}
 }
 
-// checkBudget checks that a host has begun no race after lost ones had used up its zone's budget. It
-// runs between windows.
+// checkBudget checks that a host has begun no race after lost races had used up its zone's budget.
+// It runs between windows.
 func (w *world) checkBudget(h *host) {
 	var size int64
 	for _, l := range w.layers.list {
@@ -64,8 +65,8 @@ func (w *world) checkBudget(h *host) {
 	}
 }
 
-// lostInRaces returns what races have read in a host's zone, from the start of its pull until some
-// time; 0 if one was won by then.
+// lostInRaces returns how many bytes races have read in a host's zone, from the start of the host's
+// pull up to the time until. It returns 0 if a race was won by then.
 func (w *world) lostInRaces(h *host, until swarm.Time) (bytes int64) {
 	for _, i := range w.Topo.Zones[w.Topo.Nodes[h.id].Zone] {
 		l := &w.hosts[i].checker.races

@@ -33,7 +33,7 @@
 //	netsim/vnet      the virtual network, its nodes and its time
 //	netsim/rival     models of other systems
 //	netsim/report    results, goals, tables and pictures
-//	netsim/explore   holds random fleets against meshd's promises
+//	netsim/explore   checks random fleets against meshd's promises
 //	netsim/plan      predicts rollouts in a running mesh, and compares placements of seeds
 //	netsim/whole     runs scenarios with whole nodes, in one process on a virtual clock
 //	netsim/lab       runs scenarios with real processes, to calibrate the simulator
@@ -61,8 +61,8 @@
 // stopped one keeps them. A zone that is cut off loses its connections after some silence. The
 // client reads each layer in order, as fast as it arrives, and its node fetches the next ones ahead.
 //
-// Each peer with which a host exchanges messages is a partner, and takes one of its connections until
-// the run ends. A host that has Link.Connections partners turns new ones away (partners.go).
+// Each peer with which a host exchanges messages is a partner, and takes one of its connections
+// until the run ends. A host that has Link.Connections partners refuses new ones (partners.go).
 //
 // A host that cannot be dialled calls back, which takes one more round trip for a new connection.
 // Pieces between two such hosts cross the links of a third node as well (vnet/forward.go), but

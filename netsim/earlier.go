@@ -10,9 +10,9 @@ import (
 	"github.com/meshd-project/meshd/netsim/spec"
 )
 
-// Nodes remember what they have measured, and most pulls meet nodes that have seen others. So a
-// scenario may have earlier pulls (Scenario.EarlierPulls). Each is a run of its own, from which the
-// next takes over the cores and nothing else.
+// Nodes remember what they have measured, and most real pulls run on nodes that have pulled before.
+// So a scenario may have earlier pulls (Scenario.EarlierPulls). Each is a run of its own, from
+// which the next run takes over the cores and nothing else.
 
 const (
 	// earlierPause is the time from one pull to the next.
@@ -52,7 +52,8 @@ func withoutMishaps(s *spec.Scenario) *spec.Scenario {
 	return &one
 }
 
-// takeCores gives each host the core of the same node in a world that began some time before.
+// takeCores gives each host the core that the same node has in the world from. That world began
+// earlier than w, by the duration before.
 func (w *world) takeCores(from *world, before time.Duration) {
 	for i, h := range w.hosts {
 		old := from.hosts[i]

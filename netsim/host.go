@@ -24,8 +24,8 @@ type host struct {
 	client client
 	origin origin
 
-	known       vnet.NodeSet      // nodes that the core was told about
-	links       map[linkKey]*link // connections to other nodes
+	known       vnet.NodeSet          // nodes that the core was told about
+	conns       map[connKey]*peerConn // connections to other nodes
 	partners    partners
 	lastArrival map[int32]swarm.Time // arrival of the last message to each peer, if packets get lost
 	encoder     encoder
@@ -67,7 +67,7 @@ type pull struct {
 type distrusted struct{ blob, by int32 }
 
 func newHost(w *world, id int32) *host {
-	h := &host{w: w, id: id, known: w.Topo.KnownAtStart(id), links: map[linkKey]*link{}, client: client{started: vnet.Never}, nextTimeout: vnet.Never}
+	h := &host{w: w, id: id, known: w.Topo.KnownAtStart(id), conns: map[connKey]*peerConn{}, client: client{started: vnet.Never}, nextTimeout: vnet.Never}
 	h.partners = newPartners(len(w.Topo.Nodes))
 	n := &w.Topo.Nodes[id]
 	cfg := w.cfg

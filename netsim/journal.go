@@ -6,8 +6,8 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// journal has the lines that a host has recorded in the current window of virtual time, for the
-// recorder to collect. Each line is a JSON object.
+// journal has the records that a host has written in the current window of virtual time, for the
+// recorder to collect. Each record is a JSON object on a line of its own.
 type journal struct {
 	names [][]byte // of the nodes, as JSON
 	buf   []byte

@@ -37,7 +37,8 @@ func newLayers(s *spec.Scenario) *layers {
 	return l
 }
 
-// rename makes the blobs those of another image, which has a number.
+// rename gives the blobs new digests, as if they belonged to another image. image is the number of
+// that image.
 func (l *layers) rename(image int) {
 	clear(l.index)
 	for i := range l.list {

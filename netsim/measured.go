@@ -6,8 +6,8 @@ import (
 	"github.com/meshd-project/meshd/netsim/report"
 )
 
-// Measured is what can be seen from outside of a run with real processes. The slices are indexed
-// like Script.Nodes, Into like Scenario.Zones.
+// Measured is what can be seen from outside of a run with real processes. Into is indexed like
+// Scenario.Zones, and the other slices like Script.Nodes.
 type Measured struct {
 	System string
 	// Took is the time from the arrival of each host to its last byte; -1: it did not finish, or

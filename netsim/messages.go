@@ -57,7 +57,7 @@ func (h *host) losePeer(i int32) {
 	}
 	h.known.Remove(i)
 	for line := range uint8(swarm.MaxLines + 1) {
-		delete(h.links, linkKey{i, line})
+		delete(h.conns, connKey{i, line})
 	}
 	h.step(swarm.MemberLost{ID: h.peer(i)})
 }
@@ -102,8 +102,8 @@ func (h *host) receive(from int32, m swarm.Message) {
 // trips. Then it closes the connection.
 const ackTimeout = time.Second
 
-// encoder measures messages. Most of them announce the same pieces to one neighbour after the
-// other, so it remembers the last one.
+// encoder measures the size of messages. Most messages announce the same pieces to one neighbour
+// after the other, so the encoder remembers the last message.
 type encoder struct {
 	last  swarm.Message
 	frame []byte // last, as encoded

@@ -90,7 +90,8 @@ func (h *host) recordEvent(ev swarm.Event) {
 	}
 }
 
-// recordAction records an action. Of an upload, the action has only the number.
+// recordAction records an action. An action about an upload has only the upload's number, so
+// recordAction looks the upload up.
 func (h *host) recordAction(a swarm.Action) {
 	var u *upload
 	switch a := a.(type) {
@@ -132,18 +133,19 @@ func (h *host) writeRecord(kind string, v any, u *upload) {
 // typeName returns the name that a type of package swarm has in records.
 func typeName(v any) string {
 	if _, ok := v.(swarm.AskSeed); ok {
-		return "Want" // its name when the format was released
+		return "Want" // the name that this message had when the format was released
 	}
 	return reflect.TypeOf(v).Name()
 }
 
-// recordKeys has the keys of fields that are not called as in Go.
+// recordKeys has the JSON keys of those fields whose key differs from their Go name.
 var recordKeys = map[string]string{
 	"Digest": "blob", "First": "piece", "Have": "count", "Peers": "count", "Kind": "why", "Reason": "why",
 	"From": "peer", "To": "peer", "ID": "peer",
 }
 
-// recordFields adds the fields of an event, an action or a message to the line that was begun last.
+// recordFields adds the fields of an event, an action or a message to the record that was begun
+// last.
 func (h *host) recordFields(v reflect.Value) {
 	l := h.journal
 	for i := range v.NumField() {

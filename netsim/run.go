@@ -23,8 +23,8 @@ import (
 //	random-swarm   BitTorrent with a tracker, as in Kraken
 //	tree           a scheduler assigns parents, as in Dragonfly
 //
-// All rivals but direct pull the image as one blob. Of what a scenario may have, they support only
-// arrivals, classes, warm origins, kills and slow links.
+// All rivals but direct pull the image as one blob. Of the features of a scenario, they support
+// only arrivals, classes, warm origins, kills and slow links.
 var Systems = []string{"meshd", "direct", "cdn", "random-swarm", "tree"}
 
 // Options are the settings of a run that are not part of the scenario.

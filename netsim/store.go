@@ -60,7 +60,8 @@ func (h *host) introduceBlobOf(m swarm.Message) {
 }
 
 // introduceBlob tells the core that a blob is on the disk, because the core forgets blobs that
-// nobody asks for. The daemon does so whenever a peer asks; once a second costs less time here.
+// nobody asks for. The daemon does so whenever a peer asks. The simulator does it at most once a
+// second, to run faster.
 func (h *host) introduceBlob(b int32) {
 	p, l := &h.pulls[b], &h.w.layers.list[b]
 	if p.whole && h.now >= p.introduceAt {

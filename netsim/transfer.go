@@ -42,25 +42,25 @@ func (h *host) requestPiece(a swarm.RequestPiece) {
 	h.sendEvent(to, h.dialWait(to, a.Line), ev)
 }
 
-// link is a connection between this node and another.
-type link struct {
+// peerConn is a connection between this node and another.
+type peerConn struct {
 	vnet.Conn              // for uploads
 	connectedAt swarm.Time // when the connection to its data port is up; 0: never requested
 }
 
-// linkKey names a link: the other node, and the swarm.RequestPiece.Line. In a zone, where slow start
-// hardly matters, one link stands for all connections.
-type linkKey struct {
+// connKey names a peerConn: the other node, and the swarm.RequestPiece.Line. In a zone, where slow
+// start hardly matters, one peerConn stands for all connections.
+type connKey struct {
 	node int32
 	line uint8
 }
 
-func (h *host) linkTo(node int32, line int) *link {
-	k := linkKey{node, uint8(line)}
-	l := h.links[k]
+func (h *host) connTo(node int32, line int) *peerConn {
+	k := connKey{node, uint8(line)}
+	l := h.conns[k]
 	if l == nil {
-		l = &link{}
-		h.links[k] = l
+		l = &peerConn{}
+		h.conns[k] = l
 	}
 	return l
 }
@@ -86,7 +86,7 @@ func (h *host) dialWait(to int32, line int) time.Duration {
 	if trips == 0 {
 		return 0
 	}
-	p := h.linkTo(to, line)
+	p := h.connTo(to, line)
 	if p.connectedAt == 0 {
 		p.connectedAt = h.now.Add(trips * h.w.Topo.RTT(h.id, to))
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
-// turns are the times at which a host has a processor. In between it waits while others have
-// theirs, and the network goes on: the kernel receives and sends. When its turn comes, the host
-// handles at once what has arrived meanwhile.
+// turns says when a host has a processor. Between its turns the host waits while other hosts run.
+// The network goes on meanwhile, because the kernel receives and sends. When its turn comes, the
+// host handles at once what has arrived.
 type turns struct {
 	waitsFrom, waitsUntil swarm.Time   // the last or next time without a processor
 	late                  []vnet.Event // came while the host waited
@@ -34,8 +34,8 @@ func (h *host) drawTime(mean time.Duration) time.Duration {
 	return time.Duration(-math.Log(1-h.rng.Float64()) * float64(mean))
 }
 
-// next returns when the host can do what is due at a time. It looks no further than the next time
-// without a processor.
+// next returns when the host can do something that is due at the time due. It considers only the
+// next period without a processor.
 func (t *turns) next(due swarm.Time) swarm.Time {
 	if len(t.late) > 0 || due >= t.waitsFrom && due < t.waitsUntil {
 		return t.waitsUntil

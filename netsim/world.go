@@ -158,7 +158,7 @@ const (
 	updateHolding                              // announce that the node has a blob, in its zone
 	updateHoldingGlobal                        // announce that the node has a blob, in all zones
 	updatePullEnded                            // the node's pull ended, well or not
-	updateRecord                               // the node's journal has lines for the recorder
+	updateRecord                               // the node's journal has records for the recorder
 )
 
 func (w *world) applyUpdate(s vnet.Update) {

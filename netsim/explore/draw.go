@@ -15,7 +15,8 @@ type family struct {
 	change             func(*drawer)
 }
 
-// Consecutive seeds take turns at these families. A longer list would give each seed another fleet.
+// Consecutive seeds take turns at these families. Adding a family here would change the fleet of
+// every seed.
 var families = []family{
 	{"one-zone", 1, 1, func(*drawer) {}},
 	{"many-zones", 2, 5, func(*drawer) {}},
@@ -25,7 +26,8 @@ var families = []family{
 	{"faults", 1, 3, (*drawer).addFault},
 }
 
-// slowUplinks is the family of a second fleet that the last seed of each turn gives.
+// slowUplinks is the family of an extra fleet. Each seed that gets the last entry of families also
+// gets such a fleet.
 var slowUplinks = family{"slow-uplinks", 1, 3, (*drawer).limitUplinks}
 
 // These families have a fleet for every seed. They are drawn only if they are asked for by name, so

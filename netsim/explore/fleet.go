@@ -215,7 +215,8 @@ func (f Fleet) pieces() int {
 	return sum * (hosts + seeds)
 }
 
-// leastTime returns how long the image takes over the slowest link of a host or zone that it has to pass.
+// leastTime returns how long the image takes over the slowest link of a host or zone that it has to
+// pass.
 func (f Fleet) leastTime() time.Duration {
 	slowest := f.registry.egress
 	for i, z := range f.zones {

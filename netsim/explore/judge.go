@@ -23,7 +23,7 @@ type Verdict struct {
 
 	Broken []Breach `json:"broken"`
 	// Conflicts are breaches that do not count, because the promises conflict: the extra copies
-	// kept all hosts in time. With wait_for_peers there are none, but a host is late.
+	// kept all hosts in time. With wait_for_peers there are no extra copies, but a host is late.
 	Conflicts []Breach `json:"conflicts"`
 	// Needless says that meshd moved too many copies, and keeps all promises with wait_for_peers.
 	Needless bool `json:"needless"`
@@ -39,7 +39,7 @@ type Verdict struct {
 	LateZones []LateZone `json:"late_zones"`
 }
 
-// Judge holds a scenario against the promises. It fails if ctx ends, or if a direct pull cannot be
+// Judge checks a scenario against the promises. It fails if ctx ends, or if a direct pull cannot be
 // simulated.
 func Judge(ctx context.Context, s *netsim.Scenario) (Verdict, error) {
 	direct, err := withoutMesh(s).Run(ctx, netsim.Options{System: "direct", Workers: 1})
@@ -98,8 +98,9 @@ func play(ctx context.Context, s *netsim.Scenario, direct *netsim.Result) (*nets
 // standstill is the factor on a link that carries next to nothing.
 const standstill = 1e-9
 
-// withoutMesh returns the scenario in terms that the model of a direct pull knows. What only
-// concerns nodes goes, and hosts and zones that stand still get links that do.
+// withoutMesh returns the scenario in terms that the model of a direct pull knows. It removes what
+// only concerns nodes. Hosts and zones that are stopped or cut off get links that carry almost
+// nothing instead.
 func withoutMesh(s *netsim.Scenario) *netsim.Scenario {
 	one := *s
 	one.Liars, one.Warm, one.Faults = nil, nil, slices.Clone(s.Faults)
@@ -124,7 +125,7 @@ func waitingForPeers(s *netsim.Scenario) *netsim.Scenario {
 	return &one
 }
 
-// Judge holds the fleet against the promises.
+// Judge checks the fleet against the promises.
 func (f Fleet) Judge(ctx context.Context) (Verdict, error) {
 	s, err := f.Scenario()
 	if err != nil {
@@ -135,8 +136,8 @@ func (f Fleet) Judge(ctx context.Context) (Verdict, error) {
 	return v, err
 }
 
-// JudgeAll judges fleets with some goroutines; 0 is one per processor. It returns the verdicts in
-// the order of the fleets, after an error those that were complete.
+// JudgeAll judges fleets with the given number of goroutines; 0 is one per processor. It returns
+// the verdicts in the order of the fleets. After an error it returns those that were complete.
 func JudgeAll(ctx context.Context, fleets []Fleet, workers int) ([]Verdict, error) {
 	verdicts := make([]Verdict, len(fleets))
 	g, ctx := errgroup.WithContext(ctx)
@@ -168,7 +169,7 @@ func (v Verdict) String() string {
 		parts = append(parts, z.String())
 	}
 	if v.Needless {
-		parts = append(parts, "all is kept with wait_for_peers")
+		parts = append(parts, "all promises are kept with wait_for_peers")
 	}
 	if v.WaitingIsLate {
 		parts = append(parts, "late with wait_for_peers")

@@ -19,7 +19,7 @@ const (
 	OneCopy Promise = "origin"
 	// OnceIntoZone: the image enters a zone that needs it once.
 	OnceIntoZone Promise = "zone"
-	// NothingInVain: nothing enters a zone that does not need it. See needsCopy.
+	// NothingInVain: no bytes enter a zone that does not need the image. See needsCopy.
 	NothingInVain Promise = "in-vain"
 	// InTime: no host takes more than a fifth and a second longer than if all pulled directly.
 	InTime Promise = "late"
@@ -27,7 +27,7 @@ const (
 
 var promises = []Promise{Complete, OneCopy, OnceIntoZone, NothingInVain, InTime}
 
-// What "once" and "nothing" allow on top, in copies of the image.
+// These are the tolerances of the promises about copies, in copies of the image.
 const (
 	originSlack = 0.02
 	zoneSlack   = 0.05
@@ -77,7 +77,7 @@ func breaches(s *netsim.Scenario, r, direct *netsim.Result) []Breach {
 		add(OnceIntoZone, "%.2f copies into %s", copies, zone)
 	}
 	if zone, copies := mostInto(s, r, false); copies > zoneSlack+slack {
-		add(NothingInVain, "%.2f copies in vain into %s", copies, zone)
+		add(NothingInVain, "%.2f unneeded copies into %s", copies, zone)
 	}
 	if host, took, directly := latest(s, r, direct); host != "" {
 		add(InTime, "%s took %.2f s, directly %.2f s", host, took, directly)
@@ -85,8 +85,9 @@ func breaches(s *netsim.Scenario, r, direct *netsim.Result) []Breach {
 	return all
 }
 
-// mostInto returns the zone that most copies entered, of those that need a copy or those that do
-// not. Hosts that cannot reach each other within their zone need a copy each, so these count as one.
+// mostInto returns the zone that the most copies entered. It looks at the zones that need a copy if
+// needed is true, and at the others if not. Hosts that cannot reach each other within their zone
+// need a copy each, so their copies count as one.
 func mostInto(s *netsim.Scenario, r *netsim.Result, needed bool) (name string, copies float64) {
 	for _, z := range s.Zones {
 		n := r.IntoZone[z.Name]
@@ -100,10 +101,10 @@ func mostInto(s *netsim.Scenario, r *netsim.Result, needed bool) (name string, c
 	return name, copies
 }
 
-// needsCopy reports whether the image may enter a zone from outside. In general it may if somebody
-// pulls there. But a seed beside the registry keeps what it reads, so nothing has to flow back to
-// its zone, unless it fails. And if only zones in which nobody pulls have seeds, and none is beside
-// the registry, the operator wants these to read.
+// needsCopy reports whether the image may enter a zone from outside. In general it may if a host
+// pulls there. There are two exceptions. A seed beside the registry keeps what it reads, so nothing
+// has to flow back to its zone, unless that seed fails. And if no seed is beside the registry and
+// only zones without pulls have seeds, the operator wants those seeds to read.
 func needsCopy(s *netsim.Scenario, z netsim.Zone) bool {
 	home := func(z netsim.Zone) bool { return z.Name == s.Origin.Zone }
 	seedsPull := slices.ContainsFunc(s.Arrivals, func(a netsim.Arrival) bool { return a.Seeds })

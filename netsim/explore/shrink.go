@@ -26,7 +26,8 @@ func shrink(f Fleet, fails func(Fleet) bool) Fleet {
 	tried := map[string]bool{string(f.File()): true}
 	for changed := true; changed; {
 		changed = false
-		// After a step that succeeds, the same index is tried again: it is that step or the next.
+		// After a step succeeds, the same index is tried again. It now names the same step or the
+		// next.
 		for i := 0; i < len(steps(f)); {
 			smaller := f.clone()
 			steps(f)[i](&smaller)
@@ -80,7 +81,8 @@ func zoneSteps(f Fleet) []step {
 	return all
 }
 
-// leastImage is the size below which layers are not halved: a few pieces more would be many copies.
+// leastImage is the size below which layers are not halved. In a smaller image, a few extra pieces
+// would count as many copies.
 const leastImage kB = 16000
 
 func layerSteps(f Fleet) []step {

@@ -17,7 +17,7 @@ func only(verdicts []Verdict, keep func(Verdict) bool) []Verdict {
 }
 
 // hasUsualUplinks reports whether a verdict is not of the family slow-uplinks. That family needs
-// several copies to be in time, which would hide a few per cent more in the others.
+// several copies to be in time, which would hide a rise of a few per cent in the other families.
 func hasUsualUplinks(v Verdict) bool { return v.Family != slowUplinks.name }
 
 // WriteTable writes a line for each verdict with a breach or a late zone, a table with a row for
@@ -34,7 +34,7 @@ func WriteTable(w io.Writer, verdicts []Verdict) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprint(t, "\nfamily\tfleets\tbroken\t")
 	for _, p := range promises {
-		fmt.Fprint(t, p, "\t")
+		fmt.Fprint(t, p.heading(), "\t")
 	}
 	fmt.Fprintln(t, "conflict\tmost copies\tlast/direct\tworst\tlast/bound\tmean copies\tmean time\tlate zone\t")
 	for _, name := range Families() {
@@ -49,6 +49,14 @@ func WriteTable(w io.Writer, verdicts []Verdict) error {
 	writeRow(t, "all", verdicts)
 	fmt.Fprintf(t, "\nscore: %v\n", ScoreOf(verdicts))
 	return t.Flush()
+}
+
+// heading returns the heading of the promise's column in the table.
+func (p Promise) heading() string {
+	if p == NothingInVain {
+		return "unneeded"
+	}
+	return string(p)
 }
 
 // writeRow writes how many verdicts break each promise, the most copies from the registry where the

@@ -10,11 +10,11 @@
 // All connections use the kernel's TCP with cubic. It is set for each route, because the machine's
 // default may need a packet scheduler that a namespace lacks (bbr without fq).
 //
-// The network card of a host is a veth pair with a token bucket (tbf) at both ends. Packets
-// between zones, and between a zone and the registry, go through a router in this process. It has
-// a TUN device for each zone and for the registry. Its fabric delays each packet by half the round
-// trip and limits the rates of the zones' pipes, of pairs of zones, and of the registry's egress.
-// A run of TCP segments that the kernel hands over as one, up to 64 KiB, passes or is lost as a whole.
+// The network card of a host is a veth pair with a token bucket (tbf) at both ends. Packets between
+// zones, and between a zone and the registry, go through a router in this process. It has a TUN
+// device for each zone and for the registry. Its fabric delays each packet by half the round trip
+// and limits the rates of the zones' pipes, of pairs of zones, and of the registry's egress. A run
+// of TCP segments that the kernel sends as one frame, up to 64 KiB, passes or is lost as a whole.
 // Within a zone the kernel's own delay is the only one: some hundredths of a millisecond.
 //
 // With Options.Chain the hosts run a chain of plain caching proxies instead of nodes: a baseline

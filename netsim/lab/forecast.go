@@ -22,8 +22,8 @@ type Forecast struct {
 	Measured *Result    `json:"lab"`
 }
 
-// Write writes the planned and the measured figures, and reports whether they agree. The error of a
-// link that carries less than the image is a share of the image.
+// Write writes the planned and the measured figures, and reports whether they agree. For a link
+// that carries less than the image, the error is measured as a share of the image.
 func (f *Forecast) Write(w io.Writer) (right bool, err error) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "figure\tplan\tlab\terror")

@@ -176,7 +176,7 @@ type clients struct {
 }
 
 // play starts clients and faults at their times, and returns when all clients have ended. before is
-// what had been used when the first client began.
+// the usage at the time when the first client began.
 func (l *labRun) play(ctx context.Context, img *testbed.Image) (c *clients, before usage) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(l.scenario.Limit))
 	defer cancel()

@@ -9,14 +9,14 @@ import (
 	"github.com/meshd-project/meshd/netsim"
 )
 
-// A placement of seeds is better if it saves a tenth of one figure, and costs hardly any of the others.
-// Smaller differences are as likely the chance of a single run.
+// A placement of seeds is better if it saves a tenth of one figure, and makes the others hardly
+// worse. Smaller differences may just be the chance of a single run.
 const (
 	worthwhile = 0.9
 	harmless   = 1.03
 )
 
-// beats reports whether c is better than o, whatever the truth about the assumed values is.
+// beats reports whether c is better than o, whatever the real values of the assumed ones are.
 func (p *planner) beats(c, o *Case) bool {
 	if c.LastS > harmless*o.LastS || float64(c.Day.Registry) > harmless*float64(o.Day.Registry) {
 		return false
@@ -33,8 +33,8 @@ func (p *planner) beats(c, o *Case) bool {
 	return faster || crossesLess || float64(c.Day.Registry) < worthwhile*float64(o.Day.Registry)
 }
 
-// timesKnown reports whether the times of two placements can be compared. Other seeds read from the
-// registry over other links, so that takes the registry's true zone.
+// timesKnown reports whether the times of two placements can be compared. Different seeds read from
+// the registry over different links, so the comparison needs the registry's real zone.
 func (p *planner) timesKnown(a, b *Case) bool {
 	return !a.TimeAssumed && !b.TimeAssumed && !registryGuessed(p.rollouts[0])
 }

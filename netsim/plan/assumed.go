@@ -26,7 +26,7 @@ func registryGuessed(s *netsim.Scenario) bool {
 // timeAssumed reports whether the time of a case rests on an assumed rate. It does not if a known
 // link alone needs most of that time, and the assumed links have been seen to keep up with it.
 func timeAssumed(s *netsim.Scenario, c *Case, mesh bool) bool {
-	if !mesh && registryGuessed(s) { // then nobody knows which links the copies cross
+	if !mesh && registryGuessed(s) { // it is then unknown which links the copies cross
 		return true
 	}
 	var known, guessed float64 // seconds that the slowest link of each kind needs
@@ -90,7 +90,7 @@ func loads(s *netsim.Scenario, c *Case, mesh bool) []load {
 	return all
 }
 
-// lastHostLacks returns the bytes that meshd lacks on the host of a zone that has least.
+// lastHostLacks returns how many bytes meshd lacks on the host of a zone that has the least cached.
 func lastHostLacks(s *netsim.Scenario, z *netsim.Zone) int64 {
 	return sumLacking(s, z, func(hosts int) int { return min(hosts, 1) })
 }
@@ -100,8 +100,8 @@ func hostsLack(s *netsim.Scenario, z *netsim.Zone) int64 {
 	return sumLacking(s, z, func(hosts int) int { return hosts })
 }
 
-// sumLacking adds up the sizes of the layers. times says how often a layer counts that so many hosts
-// of a zone lack.
+// sumLacking adds up the sizes of the layers. times gets the number of the zone's hosts that lack a
+// layer, and returns how often that layer counts.
 func sumLacking(s *netsim.Scenario, z *netsim.Zone, times func(hosts int) int) (n int64) {
 	if s.Lacks(z.Name) == 0 {
 		return 0

@@ -109,7 +109,7 @@ func isCached(s *netsim.Scenario) bool {
 }
 
 // useCaches runs Plan.Rollout again with the layers that meshd has cached. The figures of a day and
-// the places of seeds are about images to come, so they count no cache.
+// the places of seeds are for future images, so they ignore the caches.
 func (p *planner) useCaches(ctx context.Context) error {
 	s := p.rollouts[p.main]
 	if !isCached(s) {
@@ -140,7 +140,7 @@ func Runs(rollouts []*netsim.Scenario) int {
 func newPlanner(rollouts []*netsim.Scenario, run Run) (*planner, error) {
 	s := rollouts[0]
 	if len(s.Sweep) > 0 {
-		return nil, s.Refuse("sweep", "a plan is for one fleet; meshd use meshd sim run for sweeps")
+		return nil, s.Refuse("sweep", "a plan is for one fleet; use meshd sim run for sweeps")
 	}
 	p := &planner{rollouts: rollouts, factor: shrinkFactor(rollouts), run: run}
 	for _, z := range s.Zones {
@@ -213,8 +213,8 @@ func placements(s *netsim.Scenario) [][]int {
 	return distinct
 }
 
-// withSeeds returns a copy of a scenario with so many seeds in each zone. A host that is no longer a
-// seed goes on pulling, and a new seed gets a machine of its own.
+// withSeeds returns a copy of a scenario with the given number of seeds in each zone. A host that
+// is no longer a seed goes on pulling, and a new seed gets a machine of its own.
 func withSeeds(s *netsim.Scenario, seeds []int) *netsim.Scenario {
 	placed := *s
 	placed.Zones = slices.Clone(s.Zones)
@@ -289,7 +289,7 @@ func newTraffic(zones int) Traffic {
 	return t
 }
 
-// add adds the bytes between zones some times.
+// add adds the bytes between zones, multiplied by times.
 func (t *Traffic) add(zones []Zone, between [][]int64, times float64) {
 	home := slices.IndexFunc(zones, func(z Zone) bool { return z.Registry })
 	for row := range between {

@@ -26,8 +26,9 @@ type rate struct {
 	known     bool    // it was full at perSecond
 }
 
-// newRate returns the speed of a link that has carried seen. full is the rate of the fastest unbroken
-// transfer that the link may have slowed down, or 0. alone says that no other link can have done so.
+// newRate returns the speed of a link that has been seen to carry the rate seen. full is the rate
+// of the fastest unbroken transfer that the link may have slowed down, or 0. alone says that no
+// other link can have slowed it. otherwise is the rate to assume if the link was never full.
 func newRate(seen, full float64, alone bool, otherwise float64) rate {
 	if full == 0 || seen > 2*full {
 		return rate{perSecond: max(seen, otherwise), seen: seen}
@@ -112,8 +113,8 @@ func (s *survey) linkInto() map[string]rate {
 	return links
 }
 
-// linkOut returns the speed of the link out of a zone, which is never known. in is that of the other
-// direction.
+// linkOut returns the speed of the link out of a zone. That speed is always assumed. in is the
+// speed of the other direction.
 func (s *survey) linkOut(zone string, in rate) rate {
 	if home, _ := s.home(); zone != home {
 		return rate{perSecond: in.perSecond}

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// role says whether clients pull on a node. Nobody declares that for a seed: in a small mesh it is
-// often one of the hosts, and in a large one it often has a machine of its own.
+// role says whether clients pull on a node. No setting declares that for a seed: in a small mesh a
+// seed is often one of the hosts, and in a large mesh it often has a machine of its own.
 type role int
 
 const (

@@ -63,8 +63,9 @@ func shrink(s *netsim.Scenario, factor float64) *netsim.Scenario {
 	return &small
 }
 
-// keep returns how many of few hosts stand for n of all hosts. Some never become none or all, because
-// a single host with a layer, or a single one that can be dialled, changes what enters a zone.
+// keep scales n of all hosts down to a zone of few hosts. A number between none and all stays
+// between them, because a single host with a layer, or a single host that can be dialled, changes
+// what enters a zone.
 func keep(n, all, few int) int {
 	if n == 0 || n >= all {
 		return min(n, few)
@@ -76,8 +77,9 @@ func keep(n, all, few int) int {
 // so each copy loads a seed of the zone or the zone's link.
 func allBehindNAT(z *netsim.Zone) bool { return z.Hosts > 0 && z.UnreachableHosts() >= z.Hosts }
 
-// narrowForNAT slows the links down that serve hosts behind NAT one by one, as far as a shrunk
-// scenario has lost such hosts. The times with meshd are then those of the whole fleet.
+// narrowForNAT slows down the links that serve each host behind NAT separately, in proportion to
+// how many such hosts a shrunk scenario has lost. The times with meshd are then those of the whole
+// fleet.
 func narrowForNAT(small, whole *netsim.Scenario) {
 	var few, all netsim.Rate // copies that go to zones from outside
 	for i := range small.Zones {
@@ -141,8 +143,9 @@ func enlarge(between [][]int64, small, whole *netsim.Scenario, mesh bool) [][]in
 	return out
 }
 
-// addCopies adds bytes for a zone. They come from the same sources as those that it got beyond its
-// first copy, which has to come from outside in a fleet of any size.
+// addCopies adds bytes that enter a zone. They come from the same sources as the bytes that the
+// zone got beyond its first copy. The first copy is left out because it has to come from outside in
+// a fleet of any size.
 func addCopies(between [][]int64, zone int, bytes, firstCopy int64) {
 	shares := make([]int64, len(between))
 	var sum int64
@@ -159,8 +162,9 @@ func addCopies(between [][]int64, zone int, bytes, firstCopy int64) {
 	}
 }
 
-// narrow slows the shared links of a shrunk scenario down as far as it has lost hosts. Without meshd
-// each host moves its own bytes over these links, so the times are then those of the whole fleet.
+// narrow slows down the shared links of a shrunk scenario, in proportion to the hosts that it has
+// lost. Without meshd each host moves its own bytes over these links, so the times are then those
+// of the whole fleet.
 func narrow(small, whole *netsim.Scenario) {
 	kept := func(zone string) netsim.Rate {
 		var few, all int

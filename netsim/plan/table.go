@@ -10,7 +10,7 @@ import (
 	"github.com/meshd-project/meshd/netsim"
 )
 
-// row is a line of a plan's table: a heading if it has no cells.
+// row is a row of a plan's table. It is a heading if it has no cells.
 type row struct {
 	Label string
 	Cells []string

@@ -40,13 +40,14 @@ func (f flow) imported() int64  { return f.OtherZone + f.Origin }
 func (f flow) otherZone() int64 { return f.OtherZone }
 func (f flow) origin() int64    { return f.Origin }
 
-// It takes this many bytes and seconds to tell a rate. Fewer tell only the round trip.
+// A rate can be measured only from at least this many bytes and seconds. With fewer, the result
+// shows only the round trip.
 const (
 	leastBytes   = 2 << 20
 	leastSeconds = 3
 )
 
-// atLimit is the share of a node's limit from which the limit may have set the rate.
+// atLimit is the share of a node's rate limit above which the limit may have set the rate.
 const atLimit = 0.7
 
 func (t *traffic) stepSeconds() float64 { return float64(max(t.StepS, 1)) }
@@ -73,8 +74,8 @@ func (t *traffic) speeds() (near, far float64) {
 	return near, far
 }
 
-// hosts are some hosts, whose traffic is added up. The methods take a function that picks the bytes
-// to count, and name a step by the time at which it begins.
+// hosts is a group of hosts whose traffic is added up. Its methods take a function that picks the
+// bytes to count, and name a step by the time at which it begins.
 type hosts []host
 
 // times returns the steps in which a host had traffic.
@@ -120,8 +121,9 @@ func (hs hosts) seen(pick func(flow) int64) (highest float64) {
 	return highest
 }
 
-// full returns the rate of the fastest unbroken transfer for which counts returns true, 0 if there is
-// none. Long transfers tell a rate more exactly, so it ignores those that are much shorter than others.
+// full returns the rate of the fastest unbroken transfer for which counts returns true, 0 if there
+// is none. Long transfers measure a rate more exactly, so it ignores transfers that are much
+// shorter than the others.
 func (hs hosts) full(pick func(flow) int64, counts func(at int64, rate float64) bool) (highest float64) {
 	var rates, lengths []float64
 	for at := range hs.times() {
@@ -147,7 +149,8 @@ func (hs hosts) heldBack(at int64) bool {
 }
 
 // uploadHeldBack reports whether a host's upload limit may have set a rate in a step. A sender does
-// not say for how long it was busy, so the shortest transfer that counts is enough.
+// not report how long it was busy, so uploadHeldBack assumes the shortest transfer that counts,
+// leastSeconds.
 func (hs hosts) uploadHeldBack(at int64) bool {
 	return slices.ContainsFunc(hs, func(h host) bool {
 		return reaches(float64(h.Traffic.step(at).Out)/leastSeconds, h.Traffic.Upload)

@@ -81,8 +81,8 @@ func (f figure) score(field string, got, goal float64) Score {
 	return c
 }
 
-// scores has the figures of a run that can have a goal. Those but the partners are columns of
-// the table that WriteGoals writes.
+// scores has the figures of a run that can have a goal. All except the partners are columns of the
+// table that WriteGoals writes.
 type scores struct{ last, wait, origin, zone, crossed, dup, partners, mostPartners, failed, wrong Score }
 
 func (g Goals) scores(r *Result) scores {

@@ -134,7 +134,8 @@ func trafficCharts(all []series) []band {
 	return rows
 }
 
-// heading returns the name of the series with its figures. No line breaks within a figure.
+// heading returns the name of the series with its figures. It uses non-breaking spaces within each
+// figure.
 func (s series) heading() string {
 	unbroken := strings.NewReplacer(" ", "\u00a0").Replace
 	heading := s.name + ": " + unbroken(quantity.Bytes(s.bytes()).String())
@@ -157,7 +158,8 @@ func (s series) highest() (highest float64) {
 	return highest
 }
 
-// chart draws the rates as steps. The time axis has so many bins, and the rate is 0 after the last value.
+// chart draws the rates as steps. The time axis has the given number of bins, and the rate is 0
+// after the last value.
 func (s series) chart(bins int) *plot.Plot {
 	highest := cmp.Or(s.highest(), 1e6/8)
 	unit, perUnit := bitUnit(highest)

@@ -36,8 +36,8 @@ var formerNames = map[string]string{
 	"hurry_floor": "reader_hedge_floor", "drip_time": "slow_time",
 }
 
-// constants are the fields of swarm.Config in released versions that are constants today. Scenario files
-// that set them go on working, but the value has no effect.
+// constants are the fields of swarm.Config in released versions that are constants today. Scenario
+// files that set them still load, but the value has no effect.
 var constants = strings.Fields(`
 	arbiters claim_retry done done_lease drip_rate fetches handover have_batch hold idle import_idle import_time
 	import_trips import_window last_resort lease pass_time penalty_half_life probe quarantine_points

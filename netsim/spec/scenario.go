@@ -95,7 +95,8 @@ type Zone struct {
 	Unreachable quantity.Share
 	// Limits and SeedLimits are those of meshd on each host and on each seed. Rivals ignore them.
 	Limits, SeedLimits Limits
-	// Assumed marks rates that nobody knows, for plans. Link is about all rates of Host and SeedHost.
+	// Assumed marks the rates that a plan has only assumed. Link covers all rates of Host and
+	// SeedHost.
 	Assumed struct{ Link, In, Out Guess }
 }
 
@@ -160,7 +161,7 @@ type Origin struct {
 	RTT     quantity.Duration `yaml:"rtt"`
 	NoRange bool              // it ignores Range headers
 	Down    bool              // it cannot be reached
-	// Assumed marks values that nobody knows, for plans. Origin.Zone is assumed while it equals
+	// Assumed marks the values that a plan has only assumed. Origin.Zone is assumed while it equals
 	// Assumed.Zone.
 	Assumed struct {
 		Egress Guess
@@ -330,8 +331,8 @@ type Delays struct {
 	Detect  quantity.Duration // a connection counts as lost after this much silence. Default 15s
 }
 
-// Processors are too few for what the links can carry, so nodes have to wait for them. The lab uses
-// only Count.
+// Processors describes a machine with too few processors for what the links can carry, so that
+// nodes have to wait for them. The lab uses only Count.
 type Processors struct {
 	Count int
 	// Rate is how many bytes a second one processor can bring from one node to the next: read,

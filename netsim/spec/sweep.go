@@ -31,7 +31,7 @@ func ExpandText(file string, text []byte) ([]*Scenario, error) {
 			variants = append(variants, sweptVariant(root, sw.Field, sw.Values[v]))
 			repeated := slices.Contains(slices.Delete(slices.Clone(sw.Values), v, v+1), sw.Values[v])
 			for k, w := range sw.With {
-				if repeated { // then only these tell the runs apart
+				if repeated { // only the fields in With then tell the runs apart
 					variants = append(variants, sweptVariant(root, w.Field, w.Values[v]))
 				}
 				if err := first.assign(root, fmt.Sprintf("sweep[%d].with[%d]", i, k), w.Field, w.Values, v); err != nil {

@@ -55,8 +55,9 @@ func (r *Registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.next.ServeHTTP(w, req)
 }
 
-// cutRange ends the range of a request at the end of its blob, as registries do. The one in memory
-// would refuse a longer or open range, and nodes would conclude that it sends no ranges.
+// cutRange ends the range of a request at the end of its blob, as real registries do. The in-memory
+// registry would refuse a longer or open range, and nodes would conclude that it does not support
+// ranges.
 func (r *Registry) cutRange(req *http.Request) {
 	header := req.Header.Get("Range")
 	if header == "" {

@@ -64,7 +64,7 @@ func (t *Topology) separateSeeds() []int32 {
 	return slices.DeleteFunc(slices.Clone(t.Seeds), func(i int32) bool { return t.Nodes[i].Host })
 }
 
-// pulling returns those of some nodes whose zones pull in this run.
+// pulling returns the given nodes whose zones pull in this run.
 func (t *Topology) pulling(nodes []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(nodes), func(i int32) bool { return !t.pulls(i) })
 }

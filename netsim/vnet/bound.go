@@ -26,9 +26,9 @@ import (
 // Slow hosts and liars are not judged, but they send.
 //
 // Where F is what has to leave the origin or enter a zone, bytes that are there at the start do not
-// count. All limits but the first are shared, and count from the first arrival of any host. So they
-// are lower by the time at which a judged host arrives later: the first one (of the zone) for the
-// origin and the pipes of one zone, the last one for the sums.
+// count. All limits but the first are shared between hosts, and count from the first arrival of any
+// host. So they are reduced by how much later a judged host arrives. For the origin and the pipes
+// of one zone, that is the first judged host (of the zone). For the sums it is the last one.
 func (t *Topology) Bound(m *Missing) report.Bound {
 	b := report.Bound{By: "nothing to move"}
 	raise := func(secs float64, by string) {
@@ -127,7 +127,7 @@ type Missing struct {
 	Anywhere int64   // bytes that no node has
 }
 
-// Missing returns what is missing if some nodes have everything, and the others only the
+// Missing returns what is missing if the nodes in full have everything, and the others only the
 // layers that are present in their zones.
 func (t *Topology) Missing(full ...int32) *Missing {
 	m := &Missing{Node: make([]int64, len(t.Nodes)), Zone: make([]int64, len(t.Scenario.Zones))}

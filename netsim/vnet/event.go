@@ -55,8 +55,9 @@ const (
 	FlagOK      = 1 << iota
 	FlagCorrupt // the sender's bytes do not match the piece's hash
 	FlagForged  // the bytes are not the blob's, but match the hash that an attester signed
-	// FlagPassable: the first block of the piece is proven, so the receiver can pass the piece on
-	// while the rest of it arrives. In a request: the requester wants to do so.
+	// FlagPassable says that the first block of the piece is proven, so the receiver can pass the
+	// piece on while the rest of it arrives. In a request it says that the requester wants to do
+	// so.
 	FlagPassable
 	FlagArriving // of a Flow: its sender is still receiving the piece
 	FlagWhole    // of a response of the registry: the first piece is not passed on before all of it is there

@@ -39,8 +39,9 @@ func (net *Network) forwarder(src, dst int32) (int32, bool) {
 	return best, best != noForwarder
 }
 
-// forwarderRank orders the nodes that could forward bytes from src to dst, as the daemon does: first
-// those to which all nodes connect, and among these and the others those in the zone of either.
+// forwarderRank orders the nodes that could forward bytes from src to dst, as the daemon does.
+// Nodes to which all nodes connect come first. Within each of the two groups, nodes in the zone of
+// src or dst come first.
 func (t *Topology) forwarderRank(i, src, dst int32) (rank float64) {
 	n := &t.Nodes[i]
 	if !t.fullMesh && !n.Seed && !n.Relay {

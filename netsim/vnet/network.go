@@ -16,9 +16,9 @@ type Network struct {
 	flows    []Flow // indexed as in the solver
 	progress []flowProgress
 	// cancelled has the keys of flows whose command to stop came before their command to start.
-	// That can happen because slow start delays the latter.
+	// That can happen because slow start delays the command to start.
 	cancelled map[uint64]bool
-	kept      map[pieceAt]int64 // proven bytes of pieces whose transfer was stopped: the next one goes on there
+	kept      map[pieceAt]int64 // proven bytes of pieces whose transfer was stopped; the next transfer resumes there
 	dead      []bool            // killed nodes
 	endings   []ending          // heap of the flows that have a rate, by the end of their current stretch
 	commands  *calendar[Command]
@@ -61,8 +61,8 @@ type Flow struct {
 	Size     int64 // of all parts
 	MaxRate  float64
 	Block    int64 // the receiver can pass the piece on in blocks of this size; 0: only as a whole
-	// PassTime is for a response of the registry: after its first part, the receiver passes on a part
-	// only if the one before took so long.
+	// PassTime applies to a response of the registry. After the first part, the receiver passes a
+	// part on while it arrives only if the part before took at least this long.
 	PassTime time.Duration
 	Blob     int32
 	Piece    uint32 // of the current part
@@ -108,7 +108,7 @@ type flowProgress struct {
 	left  float64 // bytes of the current stretch that were missing at the time last
 	rate  float64
 	last  swarm.Time
-	drawn float64 // bytes of the current stretch that the series of shared links have already
+	drawn float64 // bytes of the current stretch that are already in the series of shared links
 	place int32   // index in endings; -1: none
 }
 
@@ -475,7 +475,8 @@ func (net *Network) emit(e Event) {
 }
 
 // stopFlow ends a flow early. The bytes of its current part count as wasted, except those that the
-// receiver keeps, and so do up to lost bytes that have left the sender but did not arrive.
+// receiver keeps. The parameter lost is how many more bytes may have left the sender without
+// arriving; they count as wasted too.
 func (net *Network) stopFlow(i int32, lost int64) {
 	moved := min(net.movedBytes(i)+lost, net.flows[i].Size-net.flows[i].sent)
 	if moved > 0 {

@@ -7,9 +7,9 @@ import "time"
 // goes on as soon as the next block has arrived. The sender itself tells with ExtendFlow when it
 // has the whole piece.
 
-// nextStretch returns how many bytes a flow moves before something else has to happen: to the end
-// of the part, or of what the sender has, or of a block that the receiver passes on. It is 0 while
-// the receiver has more of the piece, from an earlier flow, than the sender.
+// nextStretch returns how many bytes a flow moves before something else has to happen. A stretch
+// ends at the end of the part, of what the sender has, or of a block that the receiver passes on.
+// It is 0 while the receiver has more of the piece than the sender, from an earlier flow.
 func (fl *Flow) nextStretch() int64 {
 	end := min(fl.part.off+fl.PartSize, fl.Size)
 	if fl.Flags&FlagArriving != 0 {
@@ -151,8 +151,8 @@ func (net *Network) eachFollower(fl *Flow, f func(*Flow)) {
 }
 
 // follow connects a new flow with the flow that brings the same piece to its sender. It also
-// connects the new flow with the flows from its receiver that wait for the piece, because the flow
-// that brought it there has failed.
+// connects the new flow with its followers: flows from its receiver that wait for the piece because
+// an earlier flow to that receiver has failed.
 func (net *Network) follow(i int32) {
 	fl := &net.flows[i]
 	net.eachFollower(fl, func(*Flow) { fl.followed = true })

@@ -76,8 +76,8 @@ func (l *traffic) addHop(t *Topology, src, dst int32, n int64) {
 	}
 }
 
-// draw adds n bytes to the series of the shared links that flow i crosses. The flow moved them at one
-// rate, since that rate was set.
+// draw adds n bytes to the series of the shared links that flow i crosses. The flow has moved them
+// at a constant rate since that rate was set.
 func (l *traffic) draw(net *Network, i int32, n float64) {
 	over := &net.solver.flows[i]
 	for _, k := range over.links[:over.n] {

@@ -14,15 +14,15 @@ const (
 	maxBytes = 16 << 30 // on all disks together
 )
 
-// refusal is a field that whole nodes cannot run, if it applies.
+// refusal names a field that whole nodes cannot run, and says whether the scenario uses it.
 type refusal struct {
 	applies bool
 	field   string
 	why     string
 }
 
-// Check returns an error if whole nodes cannot run a scenario. The error names the first such field,
-// with its line.
+// Check returns an error if whole nodes cannot run a scenario. The error names the first such
+// field, with its line.
 func Check(s *netsim.Scenario) error {
 	for _, r := range slices.Concat(sizeRefusals(s), nodeRefusals(s), networkRefusals(s), pullRefusals(s)) {
 		if r.applies {

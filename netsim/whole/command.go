@@ -28,8 +28,8 @@ type command struct {
 	Level   string   `default:"info" enum:"debug,info,warn" help:"Level of that log: debug, info or warn."`
 }
 
-// Command runs the scenarios that a command line names, and writes a table to out. It tells its progress
-// to progress. It fails if the whole nodes miss a goal.
+// Command runs the scenarios that a command line names, and writes a table to out. It reports its
+// progress to the writer progress. It fails if the whole nodes miss a goal.
 func Command(t *testing.T, args []string, out, progress io.Writer) error {
 	var c command
 	parser, err := kong.New(&c, kong.Name("sim-whole"), kong.Description("Run scenarios with whole nodes, beside the policy alone."))

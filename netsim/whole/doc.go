@@ -1,7 +1,7 @@
-// Package whole runs the scenarios of package netsim with whole nodes. It calls node.Run many times in
-// one process, on the virtual clock of testing/synctest and on a network in memory (package memnet). So
-// unlike the simulator it runs gossip, the DHT, libp2p's connections, the store and the mirror. Work takes
-// no time on that clock, so a slow machine does not distort a result.
+// Package whole runs the scenarios of package netsim with whole nodes. It calls node.Run many times
+// in one process, on the virtual clock of testing/synctest and on a network in memory (package
+// memnet). So unlike the simulator it runs gossip, the DHT, libp2p's connections, the store and the
+// mirror. Work takes no time on that clock, so a slow machine does not distort a result.
 //
 // # A run
 //
@@ -15,8 +15,8 @@
 //  4. The Result (result.go) has the times of the clients, the bytes that the registry and the nodes have
 //     counted, and with whom the nodes have talked (partners.go).
 //
-// Command is `make sim-whole` (command.go). It also runs each scenario with the policy alone, and writes
-// both results below each other (compare.go).
+// Command is `make sim-whole` (command.go). It also runs each scenario with the policy alone, and
+// writes both results below each other (compare.go).
 //
 // # Limits
 //

@@ -30,8 +30,9 @@ type machine struct {
 	names   *nameServer
 	client  *http.Client
 
-	// turn has capacity 1. A pull or a restart holds it, because a client cannot pull through a node that
-	// is away. It is no mutex, since the virtual clock stands still while a goroutine waits for one.
+	// turn has capacity 1. A pull or a restart holds it, because a client cannot pull through a
+	// node that is down. It is not a mutex, because the virtual clock stands still while a
+	// goroutine waits for a mutex.
 	turn chan struct{}
 
 	mu      sync.Mutex // guards the fields below, and is never held while time passes

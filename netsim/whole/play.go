@@ -56,7 +56,8 @@ func Play(t *testing.T, s *netsim.Scenario, opts Options) (result *Result, err e
 	return result, err
 }
 
-// emptyPools empties every sync.Pool. Libraries keep timers there, which must not leave their bubble.
+// emptyPools empties every sync.Pool. Libraries keep timers there, which must not be used outside
+// the synctest bubble that made them.
 func emptyPools() {
 	runtime.GC()
 	runtime.GC()
@@ -140,8 +141,8 @@ func (r *run) formMesh(ctx context.Context) error {
 	return nil
 }
 
-// followScript runs the arrivals and the faults. It returns when all pulls have ended and the scenario's
-// time to settle has passed. Later faults do not happen.
+// followScript runs the arrivals and the faults. It returns when all pulls have ended and the
+// scenario's time to settle has passed. Later faults do not happen.
 func (r *run) followScript(ctx context.Context, wanted []*image) ([]pullOutcome, error) {
 	r.beginScript()
 	ctx, endScript := context.WithCancel(ctx)

@@ -8,12 +8,13 @@ import (
 	"github.com/meshd-project/meshd/netsim"
 )
 
-// testHosts is the number of hosts with which the tests run the ready-made scenarios. The cost grows with
-// its square, and with lowered sizes these hosts are still a large mesh after a tenth has died.
+// testHosts is the number of hosts with which the tests run the ready-made scenarios. The cost
+// grows with its square, and with lowered sizes these hosts are still a large mesh after a tenth
+// has died.
 const testHosts = 24
 
-// playSmall runs the runs of a ready-made scenario with testHosts hosts. It checks their goals and that
-// the registry has sent each byte once, and then calls check.
+// playSmall runs the runs of a ready-made scenario with testHosts hosts. It checks their goals and
+// that the registry has sent each byte once, and then calls check.
 func playSmall(t *testing.T, name string, check func(*testing.T, *Result)) {
 	if testing.Short() {
 		t.Skipf("runs %d whole nodes", testHosts)

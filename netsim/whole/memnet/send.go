@@ -85,8 +85,8 @@ func (c *conn) sendSegment(now time.Duration) {
 	}
 }
 
-// takeWindow returns the share of a round trip that some bytes take of the window, and lets the window
-// grow. Growing smoothly by ln 2 for each byte, it doubles in each round trip.
+// takeWindow returns the share of a round trip that some bytes take of the window, and lets the
+// window grow. The window grows by ln 2 for each byte, so that it doubles in each round trip.
 func (c *conn) takeWindow(bytes int) time.Duration {
 	took := c.path.RTT * time.Duration(bytes) / time.Duration(c.window+bytes/2)
 	c.window = min(c.window+bytes*7/10, maxWindow)
