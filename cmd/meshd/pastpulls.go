@@ -66,7 +66,7 @@ func sharesText(disk, ownZone, otherZones, registry int64) string {
 
 // waitsText says for whom the client waited, the longest first.
 func waitsText(waits []node.Wait) string {
-	names := map[string]string{"origin": "registry", "peers": "peers in vain", "": "nobody sent it"}
+	names := map[string]string{"origin": "registry", "peers": "peers (not delivered)", "": "missing data"}
 	var out []string
 	for _, w := range waits {
 		who := cmp.Or(singleLine(w.Host), names[w.Source], w.Source)
@@ -87,6 +87,8 @@ func resultText(p *node.PastPull) string {
 	case "":
 	case exchange.ReasonPassedOn: // this may be the only copy
 		text += ", passed on"
+	case "probe":
+		text += ", second copy (probe of the registry's speed)"
 	default:
 		text += ", second copy (" + strings.ReplaceAll(singleLine(p.SecondCopy), "_", " ") + ")"
 	}

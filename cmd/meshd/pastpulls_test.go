@@ -45,7 +45,7 @@ func TestPrintPastPulls(t *testing.T) {
 	})
 	want := `
 STARTED              IMAGE                       GOT       TOOK   FROM                           WAITED FOR                  RESULT
-2026-01-02 03:04:05  docker.io/library/app :v2   0 B       1m1s   -                              nobody sent it 1m           failed: no data in time
+2026-01-02 03:04:05  docker.io/library/app :v2   0 B       1m1s   -                              missing data 1m             failed: no data in time
 2026-01-02 03:04:05  docker.io/library/app:v1    40.0 MiB  2m10s  own zone 75 %, registry 25 %   web-7 1m40s, registry 1.2s  ok, slow
 `
 	if got := "\n" + out.String(); strings.Join(strings.Fields(got), " ") != strings.Join(strings.Fields(want), " ") {
@@ -54,7 +54,10 @@ STARTED              IMAGE                       GOT       TOOK   FROM          
 }
 
 func TestBytesThatWerePassedOnAreNoSecondCopy(t *testing.T) {
-	for reason, want := range map[string]string{"": "ok", "passed_on": "ok, passed on", "peers_late": "ok, second copy (peers late)"} {
+	for reason, want := range map[string]string{
+		"": "ok", "passed_on": "ok, passed on", "peers_late": "ok, second copy (peers late)",
+		"probe": "ok, second copy (probe of the registry's speed)",
+	} {
 		if got := resultText(&node.PastPull{Result: "ok", SecondCopy: reason}); got != want {
 			t.Errorf("reason %q: got %q, want %q", reason, got, want)
 		}

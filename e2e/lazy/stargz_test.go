@@ -122,7 +122,7 @@ func TestPrivateImage(t *testing.T) {
 		shell{h.run(t, harness.GuardedHost+"/team/app:latest", []string{harness.User, harness.Password}, "/bin/sh"), image}.read(t, "a")
 	}
 	bypassed := func(n *harness.Node) error {
-		if out, _ := n.Run(t, "doctor"); !strings.Contains(out, "a snapshotter reads them past meshd") {
+		if out, _ := n.Run(t, "doctor"); !strings.Contains(out, "a snapshotter bypasses meshd to read them") {
 			return errors.New(out)
 		}
 		return nil

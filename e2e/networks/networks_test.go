@@ -105,7 +105,7 @@ func TestPiecesTakeTheNetworkOfBootstrap(t *testing.T) {
 		}
 	}
 	l.checkOneCopy(hosts["2"], hosts["3"], hosts["1"])
-	hosts["2"].waitUntilSays("doctor", "takes pieces by 10.9.0.2;")
+	hosts["2"].waitUntilSays("doctor", "exchanges pieces over 10.9.0.2;")
 }
 
 func TestHostWithANewAddressStaysInTheMesh(t *testing.T) {
@@ -150,7 +150,7 @@ func TestHangingProcessIsGivenUpUntilItAnswers(t *testing.T) {
 	waitConnected(a, hangs)
 }
 
-// The host of --bootstrap is gone, and all others restart while the line is down.
+// The host of --bootstrap is gone, and all others restart while the link is down.
 func TestSplitMeshHeals(t *testing.T) {
 	l := newLab(t)
 	first := l.host("first", "10.9.0.1").start("--zone", "east")

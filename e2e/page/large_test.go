@@ -130,7 +130,7 @@ func TestPageOfLargeMesh(t *testing.T) {
 		"#wrong li:nth-child(3)":      "shop-9 in zone-1: lost, last seen 3h ago. If it is gone for good: meshd fleet --forget shop-9",
 		"#wrong li:nth-child(4)":      "node-041 10.0.0.41 in zone-1: a pull failed 3m ago: <img",
 		"#wrong li:nth-child(5)":      "node-160 10.0.0.160 in zone-0: slow, it sends 1.0 MiB/s. Usual in its zone: 50.0 MiB/s",
-		"#wrong li:nth-child(6)":      "node-700 10.0.2.200 in zone-4: this node asks it for nothing",
+		"#wrong li:nth-child(6)":      "node-700 10.0.2.200 in zone-4: this node requests no pieces from it",
 		"#nodes tr:nth-child(2)":      "node-003 seed10.0.0.3gone for 2 h",
 		"#nodes tr:nth-child(3)":      "shop-9lost, last seen 3h ago",
 		"#nodes tr:nth-child(4)":      "node-04110.0.0.41in trouble",

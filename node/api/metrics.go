@@ -82,7 +82,7 @@ func (m scrape) bySource(name, help string, s exchange.Sources) {
 func (m scrape) mesh(s Status) {
 	m.gauge("meshd_peers", "Connected members of the mesh.", s.Peers)
 	m.gauge("meshd_members", "Known members of the mesh.", s.Members)
-	m.gauge("meshd_members_lost", "Hosts that this node misses: they went without a goodbye, or were the last seed of a zone.", s.Lost)
+	m.gauge("meshd_members_lost", "Lost hosts: they disappeared without a clean shutdown, or were the last seed of a zone.", s.Lost)
 	m.gauge("meshd_dht_peers", "Nodes in the DHT routing table.", s.DHT.Peers)
 	m.gauge("meshd_dht_records", "Provider records stored for other nodes.", s.DHT.Records)
 	m.gauge("meshd_dht_announced", "DHT keys with a provider record of this node.", s.DHT.Announced)
@@ -103,14 +103,14 @@ func (m scrape) bytes(s Status) {
 		notKept = 1
 	}
 	m.gauge("meshd_not_kept", "1 while blobs cannot be stored on disk and are only streamed to clients.", notKept)
-	m.counter("meshd_streamed_bytes_total", "Bytes sent to local clients of blobs that were not stored.", s.StreamedBytes)
+	m.counter("meshd_streamed_bytes_total", "Bytes of blobs that were streamed to local clients without being stored.", s.StreamedBytes)
 	m.gauge("meshd_quarantined_peers", "Peers from which the node fetches nothing for a while, because they failed.", len(s.Quarantined))
 	m.bySource("meshd_bytes_in_total", "Bytes received or read, by source.", s.BytesIn)
 	m.bySource("meshd_bytes_out_total", "Bytes sent to peers, by their zone.", s.BytesOut)
 	m.counter("meshd_client_bytes_total", "Bytes sent to local clients.", s.ClientBytes)
 	m.counter("meshd_origin_requests_total", "Blob ranges requested from registries.", s.OriginRequests)
 	for reason, n := range s.OriginBytes {
-		m.counter("meshd_origin_bytes_total", "Bytes read from registries, by the reason why.", n, "reason", reason)
+		m.counter("meshd_origin_bytes_total", "Bytes read from registries, by reason.", n, "reason", reason)
 	}
 	m.counter("meshd_duplicate_bytes_total", "Bytes received over the network and not used.", s.DuplicateBytes)
 	m.counter("meshd_prefetched_bytes_total", "Bytes of layers fetched before a client requested them.", s.PrefetchedBytes)
@@ -168,7 +168,7 @@ func (m scrape) mirror(s mirror.Stats) {
 	m.counter("meshd_mirror_tokens_total", "Tokens issued to clients.", s.Tokens)
 	m.counter("meshd_mirror_origin_questions_total", "Requests to registries on behalf of clients.", s.OriginAsks)
 	m.counter("meshd_mirror_grant_hits_total", "Client requests allowed by a cached authorization of the registry.", s.GrantHits)
-	m.counter("meshd_mirror_refusal_hits_total", "Client requests refused because the registry refused the same lately.", s.Refusals)
+	m.counter("meshd_mirror_refusal_hits_total", "Client requests refused because of a cached refusal of the registry.", s.Refusals)
 	m.counter("meshd_mirror_shed_total", "Client requests refused because of overload.", s.Shed)
 	m.counter("meshd_mirror_manifest_pulls_total", "Manifests sent to clients.", s.ManifestPulls)
 	m.counter("meshd_mirror_blob_pulls_total", "Blobs and ranges sent completely to clients.", s.BlobPulls)

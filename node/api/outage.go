@@ -135,7 +135,7 @@ func (p *outagePull) findBlobs(ctx context.Context, blobs []preheat.Layer) (prob
 	}
 	problem = fmt.Sprintf("%d of %d blobs are on no host: %s", len(p.Missing), len(blobs), listSome(p.Missing))
 	if untold > 0 {
-		problem += fmt.Sprintf(" (hosts that did not tell: %d)", untold)
+		problem += fmt.Sprintf(" (hosts that did not answer: %d)", untold)
 	}
 	if len(incomplete) > 0 {
 		problem += " (zones that may have further hosts: " + listSome(incomplete) + ")"
@@ -161,7 +161,7 @@ func (p *outagePull) describeSuccess() {
 	}
 	if id := p.drill.From; id != "" {
 		p.NamedBy = cmp.Or(p.api.hostNames()[id], id)
-		p.Found += ", on the word of " + p.NamedBy
+		p.Found += ", according to the trusted node " + p.NamedBy
 	}
 }
 

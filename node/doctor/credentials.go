@@ -48,7 +48,7 @@ func (n *Node) checkCredentialsOf(ctx context.Context, r origin.Registry) []Chec
 			"if private images fail, "+renew)
 	case errors.Is(err, origin.ErrPeersRefused):
 		return one(Fail, what, "the registry has refused this account's password on other nodes, so it has probably expired; "+
-			"this node holds back its credentials for a while, to avoid a locked account", renew)
+			"this node has paused its login for a while, to avoid a locked account", renew)
 	}
 	return one(Skipped, what, "not tested: the registry does not respond, or asks for no login", "")
 }

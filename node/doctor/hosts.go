@@ -269,7 +269,7 @@ func (m *mesh) checkPortsOfOthers() []Check {
 	for closed, names := range hosts {
 		if len(names) == tried && tried > 1 && !theirs {
 			return one(Fail, "ports of others", fmt.Sprintf("this host cannot connect to %s of any other host", closed),
-				"let it out to there: look at its own firewall first")
+				"allow these outgoing connections: look at this host's own firewall first")
 		}
 	}
 	return closedChecks(hosts, Warn, "ports of others", "%s closed on %s", "there")
@@ -284,7 +284,7 @@ func closedChecks(hosts map[string][]string, level Level, what, found, where str
 		slices.Sort(names)
 		out = append(out, Check{
 			level, what, fmt.Sprintf(found, closed, someOf(names)),
-			"open " + closed + " for all hosts of the mesh, in the firewall " + where + " and on the way",
+			"open " + closed + " for all hosts of the mesh, in the firewall " + where + " and in any firewall between the hosts",
 		})
 	}
 	return out
@@ -309,7 +309,7 @@ func (m *mesh) checkOwnPorts() []Check {
 		hosts[closed] = append(hosts[closed], t.by)
 	}
 	if tried == 0 && problem != nil {
-		return one(Skipped, what, "not known: the hosts that were asked to try them have not: "+problem.Error(), "")
+		return one(Skipped, what, "not known: none of the hosts that were asked has tested them: "+problem.Error(), "")
 	}
 	open := hosts[""]
 	delete(hosts, "")

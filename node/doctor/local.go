@@ -125,7 +125,7 @@ func bucketChecks(s storage.State) []Check {
 		if h.Problem == "" {
 			continue
 		}
-		do := "check --seed-storage and the way to the bucket; meanwhile this seed reads from the registries"
+		do := "check --seed-storage and the connection to the bucket; meanwhile this seed reads from the registries"
 		switch h.Problem {
 		case "forbidden":
 			do = "allow the credentials of this host to read, write and delete there"
@@ -151,7 +151,7 @@ func (n *Node) checkClients(context.Context) []Check {
 // checkPulls reports pulls that failed lately, for whatever reason.
 func (n *Node) checkPulls(context.Context) []Check {
 	if found := n.FailedPulls(); found != "" {
-		return one(Warn, "pulls", found, "sudo meshd pulls --failed names the images, and for whom they waited")
+		return one(Warn, "pulls", found, "sudo meshd pulls --failed names the images, and the sources that the pulls waited for")
 	}
 	return one(OK, "pulls", "none failed within the last hour", "")
 }

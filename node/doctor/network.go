@@ -83,7 +83,7 @@ func (n *Node) checkRegistries(ctx context.Context) []Check {
 	}
 	for _, err := range (hostmirrors.Files{Paths: n.Config.Origin.MirrorsFrom}).Unreadable() {
 		out = append(out, Check{
-			Warn, "host mirror", "cannot read which mirrors this host has, so pulls through meshd go past them: " + firstLine(err),
+			Warn, "host mirror", "cannot read which mirrors this host has, so pulls through meshd bypass them: " + firstLine(err),
 			"let the node's user read that file and enter its folders (chmod o+r, o+x), or remove the place from --mirrors-from",
 		})
 	}
@@ -97,7 +97,7 @@ func mirrorCheck(m origin.HostMirror) Check {
 	}
 	return Check{
 		Warn, "host mirror", "cannot read through " + m.URL + ": " + firstLine(m.Err),
-		"if it needs a login or an authority, add REGISTRY=" + m.URL + " with ca= to --registry, or list it before meshd in the runtime's settings",
+		"if it needs a login or a CA, add REGISTRY=" + m.URL + " with ca= to --registry, or list it before meshd in the runtime's settings",
 	}
 }
 

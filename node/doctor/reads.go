@@ -150,7 +150,7 @@ func (r *Reads) Failing() (out []string) {
 // checkReads names the registries from which this seed cannot read.
 func (n *Node) checkReads(context.Context) (out []Check) {
 	for _, found := range n.Reads.Failing() {
-		out = append(out, Check{Warn, "seed", found, "see \"origin failed\" in its log, and check its way to the registry and its login; meanwhile hosts read for themselves"})
+		out = append(out, Check{Warn, "seed", found, "see \"origin failed\" in its log, and check its connection to the registry and its login; meanwhile hosts read from the registry themselves"})
 	}
 	return out
 }

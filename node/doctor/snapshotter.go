@@ -14,6 +14,6 @@ func (n *Node) checkSnapshotter(ctx context.Context) []Check {
 		return nil
 	}
 	return one(Warn, "layers", "within the last hour containerd got an image of "+strings.Join(registries, ", ")+
-		" here, but none of its layers: it had them all, or a snapshotter reads them past meshd",
+		" here, but none of its layers: it had them all, or a snapshotter bypasses meshd to read them",
 		"if this host runs a snapshotter such as stargz, SOCI or nydus, give it the settings and logins of docs/lazy.md")
 }

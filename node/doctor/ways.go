@@ -52,8 +52,8 @@ func (m *mesh) checkIndirectHosts() (out []Check) {
 	}
 	if len(forwarded) > 0 {
 		out = append(out, Check{
-			Warn, "forwarded", "NAT or a firewall is in the way to " + someOf(forwarded),
-			"nothing, if the host between them has room for all pieces on its line; else let one of the two accept connections from the other",
+			Warn, "forwarded", "NAT or a firewall blocks direct connections to " + someOf(forwarded),
+			"nothing, if the host between them has enough bandwidth on its link for all pieces; else let one of the two accept connections from the other",
 		})
 	}
 	return out
@@ -100,7 +100,7 @@ func (m *mesh) checkVanished() []Check {
 	}
 	slices.Sort(names)
 	return one(Warn, "lost hosts", "no answer any more from "+someOf(names)+": switched off, hanging, or cut off from the network",
-		"nothing, if that is intended: pulls do not wait for them. Else look at those hosts and the line to them")
+		"nothing, if that is intended: pulls do not wait for them. Else look at those hosts and the link to them")
 }
 
 // checkSplit reports whether the mesh seems to have fallen apart.
@@ -111,7 +111,7 @@ func (n *Node) checkSplit(context.Context) []Check {
 // splitChecks names the zones that are lost as a whole, or else the lost hosts if they are about
 // half of the mesh. A node without any peer has other checks.
 func splitChecks(ownZone string, members []topology.Member, lost []bootstrap.Saved, now time.Time) []Check {
-	const do = "if those hosts still run, repair the line to them: this node keeps trying them, and joins them again by itself"
+	const do = "if those hosts still run, repair the link to them: this node keeps trying them, and joins them again by itself"
 	there, connected := map[string]bool{ownZone: true, "": true, topology.Undecided: true}, 0
 	for _, m := range members {
 		if m.Connected {
@@ -182,6 +182,6 @@ func networkCheck(own, sources []netip.Addr) []Check {
 		}).String())
 	}
 	slices.Sort(used)
-	return one(OK, "networks", fmt.Sprintf("this host is in several (%s), and takes pieces by %s; --bootstrap or --advertise-addr choose another",
+	return one(OK, "networks", fmt.Sprintf("this host is in several (%s), and exchanges pieces over %s; --bootstrap or --advertise-addr choose another",
 		someOf(all), someOf(slices.Compact(used))), "")
 }

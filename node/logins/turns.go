@@ -66,7 +66,7 @@ func (t *Turns) Take(ctx context.Context, l origin.Login) (origin.LoginTurn, err
 		}
 		d, end, err := t.ask(wait, id, l)
 		if err != nil {
-			log.Debugw("trusted node gives no turn for a login", "peer", id, "err", err)
+			log.Debugw("cannot coordinate a login with a trusted node", "peer", id, "err", err)
 			continue
 		}
 		t.paused.Add(password, time.Now().Add(min(d.Pause, restartTime)))

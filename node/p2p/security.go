@@ -63,7 +63,7 @@ func (t *tlsSecurity) secure(ctx context.Context, raw net.Conn, p peer.ID, start
 	default:
 	}
 	if key == nil {
-		return nil, errors.Join(errors.New("the peer has proven no key"), raw.Close())
+		return nil, errors.Join(errors.New("the peer has not authenticated with a key"), raw.Close())
 	}
 	id, err := peer.IDFromPublicKey(key)
 	if err != nil {

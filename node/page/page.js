@@ -267,7 +267,7 @@ async function refreshPast() {
 }
 
 function drawPast() {
-  const waits = { zone: "this zone", other_zone: "other zones", origin: "the registry", peers: "peers, in vain", "": "bytes that nobody sent" };
+  const waits = { zone: "this zone", other_zone: "other zones", origin: "the registry", peers: "peers (not delivered)", "": "missing data" };
   const bad = (p) => ["failed", "refused", "bypassed"].includes(p.result);
   table("past", headOf("Image", "Result", "Started", "Took", "Client got", "Waited for"), past.filter((p) => bad(p) || !byId("only-failed").checked).map((p) => element("tr", {},
     cell(p.image, "text name"),
@@ -292,7 +292,7 @@ async function refreshFleet() {
     ["Pulled in 24 hours", bytes(day.pulled), `${bytes(month.pulled)} in 30 days`],
     ["Read from registries", bytes(day.origin), `${bytes(month.origin)} in 30 days`],
     ["Failed pulls in 24 hours", day.failed, `of ${day.pulls}, ${day.slow} slow`, day.failed ? "warn" : undefined],
-    ...(silent.length ? [["Did not tell", silent.length, silent.slice(0, 3).map((h) => `${h.host || h.peer_id.slice(-8)} ${h.silent}`).join(", ")]] : []),
+    ...(silent.length ? [["Did not answer", silent.length, silent.slice(0, 3).map((h) => `${h.host || h.peer_id.slice(-8)} ${h.silent}`).join(", ")]] : []),
     ...(incomplete ? [["Zones that may have more hosts", incomplete.length, incomplete.slice(0, 3).join(", "), "warn"]] : []),
   ]);
   drawKept(kept, hosts);
@@ -342,7 +342,7 @@ async function refreshNodes() {
     ...about(nodes.filter((n) => n.lost), "bad", "last seen", (n) => `${n.state}. If it is gone for good: meshd fleet --forget ${n.id}`),
     ...about(nodes.filter((n) => n.trouble), "warn", "in trouble", (n) => n.trouble),
     ...about(nodes.filter((n) => n.slow), "warn", "slow", (n) => `slow, it sends ${bytes(n.speed)}/s. Usual in its zone: ${bytes(usual.get(n.zone))}/s.`),
-    ...about(nodes.filter((n) => n.why), "warn", "avoided", (n) => `this node asks it for nothing for a while, because of ${n.why}.`),
+    ...about(nodes.filter((n) => n.why), "warn", "avoided", (n) => `this node requests no pieces from it for a while, because of ${n.why}.`),
   ];
   drawProblems();
   drawZones();

@@ -191,7 +191,7 @@ func (w *Watch) conclude() {
 	if v.unreachable && !w.verdict.unreachable {
 		log.Warn("other hosts cannot connect to this one (NAT or a firewall), so it connects to them: see meshd doctor")
 	}
-	log.Debugw("members have tried the ports of this node", "outside", v.outside, "unreachable", v.unreachable)
+	log.Debugw("peers have tested the ports of this node", "outside", v.outside, "unreachable", v.unreachable)
 	w.verdict = v
 	w.cfg.Own.SetReach(v.outside, v.unreachable)
 	w.cfg.Changed()

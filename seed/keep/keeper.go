@@ -100,7 +100,7 @@ func New(cfg Config, h host.Host, i Images) (*Keeper, error) {
 		k.set.merge(old)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Warnw("cannot read the wishes of the last run: peers may have them", "err", err)
+		log.Warnw("cannot read the saved list of kept images: peers may have it", "err", err)
 	}
 	k.assign()
 	return k, nil
@@ -198,7 +198,7 @@ func (k *Keeper) take(m message) {
 	}
 	if err := k.save(); err != nil {
 		k.unsaved = true
-		log.Warnw("cannot store the wishes of peers", "err", err)
+		log.Warnw("cannot store the list of kept images from peers", "err", err)
 	}
 	k.announce()
 }

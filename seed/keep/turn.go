@@ -37,7 +37,7 @@ const (
 	spreadPerMember = 25 * time.Millisecond
 )
 
-var errBusy = errors.New("enough nodes of the zone are at work")
+var errBusy = errors.New("too many nodes of the zone are fetching at once")
 
 // subject says what a turn is for: the ID of the registry, then that of the image. It is all zeros
 // for nodes that do not tell.
@@ -114,7 +114,7 @@ func (k *Keeper) askForTurn(ctx context.Context, about subject) (end func(), err
 		if err == nil || errors.Is(err, errBusy) {
 			return end, err
 		}
-		log.Debugw("a peer does not count turns", "peer", m.ID, "err", err)
+		log.Debugw("cannot coordinate the fetch of a kept image with a peer", "peer", m.ID, "err", err)
 	}
 	return func() {}, nil
 }

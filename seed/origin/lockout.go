@@ -36,7 +36,7 @@ const (
 
 var (
 	// ErrHeldBack comes with a 401 for a request that was not sent, and that the registry might allow.
-	ErrHeldBack    = errors.New("login held back")
+	ErrHeldBack    = errors.New("login paused")
 	errPaused      = fmt.Errorf("%w: the registry keeps refusing this node's credentials (expired password?)", ErrHeldBack)
 	errJustRefused = errors.New("not sent again yet, because the registry has refused this node's credentials")
 )

@@ -16,7 +16,7 @@ var (
 	ErrPlatform = errors.New("no such platform")          // the index lists others
 	ErrNoNode   = errors.New("no such node")              // the scope matches no node
 	ErrBusy     = errors.New("too many preheats at once") // try again later
-	ErrAway     = errors.New("owner of the job is away")  // it may restart
+	ErrAway     = errors.New("the node that started the job is unreachable")  // it may restart
 	ErrClosed   = errors.New("preheat is stopping")
 )
 

@@ -250,7 +250,7 @@ func (m *Manager) fetchBlob(ctx context.Context, w Want, attempts int, fromOwner
 				continue
 			}
 			if fromOwner {
-				log.Warnw("credentials of the operator refused, getting the blob from peers", "blob", w.Digest, "origin", w.Ref.Registry)
+				log.Warnw("the node's own credentials were refused, getting the blob from peers", "blob", w.Digest, "origin", w.Ref.Registry)
 				w.Authorization = ""
 				continue
 			}

@@ -61,7 +61,7 @@ func (m *Manager) askOwner(ctx context.Context, q jobQuery) (Job, error) {
 			return job, nil
 		}
 		if !errors.Is(err, ErrNotFound) {
-			log.Infow("owner of a preheat job not reachable", "job", q.ID, "peer", n.ID, "err", err)
+			log.Infow("cannot reach the node that started a preheat job", "job", q.ID, "peer", n.ID, "err", err)
 			m.farOwners.Remove(q.ID.tag())
 			away = true
 		}

@@ -74,7 +74,7 @@ func (m *Manager) fetchAtOnce(ctx context.Context, to Member, o fetchOrder, tell
 			}
 			tell(*a.Report)
 		case a.Done && o.Unpack != "" && !a.Unpacked:
-			return "", fmt.Errorf("%w: the version of meshd on that node cannot", ErrUnpack)
+			return "", fmt.Errorf("%w: the version of meshd on that node cannot unpack images", ErrUnpack)
 		case a.Done && o.Wish != 0 && !a.Kept:
 			return strings.TrimSuffix(unconfirmed+"; "+a.Note, "; "), nil
 		case a.Done:
@@ -91,7 +91,7 @@ func refusal(a answer, ref oci.Ref) error {
 		return fmt.Errorf("%w on that node", ErrBusy)
 	case refusedUnlisted:
 		if ref.Model {
-			return fmt.Errorf("%w on that node: its version of meshd knows no models", ErrUnlisted)
+			return fmt.Errorf("%w on that node: its version of meshd does not support models", ErrUnlisted)
 		}
 		return fmt.Errorf("%w on that node: %s", ErrUnlisted, howToAllow(ref.Registry, "there"))
 	case refusedUnknown:

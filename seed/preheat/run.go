@@ -209,7 +209,7 @@ func (m *Manager) authorization(ctx context.Context, r Request) (string, error) 
 func (m *Manager) operatorLogin(ctx context.Context, ref oci.Ref, refused string) (header string, ok bool) {
 	own, err := m.origin.Authorization(ctx, ref)
 	if err != nil {
-		log.Warnw("credentials of the operator not readable", "origin", ref.Registry, "err", err)
+		log.Warnw("cannot read the node's own credentials", "origin", ref.Registry, "err", err)
 		return "", false
 	}
 	return own, own != refused

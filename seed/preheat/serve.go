@@ -103,7 +103,7 @@ func (m *Manager) serveFetch(ctx context.Context, owner peer.ID, o fetchOrder, o
 	if o.Private {
 		var err error
 		if authorization, err = m.origin.Authorization(ctx, o.Ref); err != nil {
-			log.Warnw("credentials of the operator not readable", "origin", o.Registry, "err", err)
+			log.Warnw("cannot read the node's own credentials", "origin", o.Registry, "err", err)
 		}
 	}
 	p := progress{states: make([]report, len(o.Layers)), reported: make([]report, len(o.Layers))}

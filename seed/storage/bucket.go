@@ -294,7 +294,7 @@ func (b *Bucket) unclaim(ctx context.Context, d digest.Digest) {
 		err = storeError(bucket.Delete(ctx, key("claims", d)))
 	}
 	if err != nil && !errors.Is(err, store.ErrNotFound) {
-		log.Debugw("claim on a blob not removed", "blob", d, "err", err)
+		log.Debugw("cannot remove the write lock of a blob from the bucket", "blob", d, "err", err)
 	}
 }
 

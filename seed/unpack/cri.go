@@ -114,7 +114,7 @@ func (c *criClient) pull(ctx context.Context, i Image, _ string) (note string, e
 		}
 	}
 	if err != nil {
-		return "", fmt.Errorf("hand over the layers: %w", criError(err))
+		return "", fmt.Errorf("pass the layers to containerd: %w", criError(err))
 	}
 	l := parseLogin(i.Authorization)
 	request := &cri.PullImageRequest{Image: &cri.ImageSpec{Image: i.Name()}}

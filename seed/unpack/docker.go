@@ -189,7 +189,7 @@ func (d *dockerClient) pull(ctx context.Context, i Image, mirror string) (note s
 	cleanUp, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
 	defer cancel()
 	if err := d.removeName(cleanUp, staged); err != nil {
-		log.Warnw("staged name of an image not removed", "ref", staged, "err", err)
+		log.Warnw("temporary name of an image not removed", "ref", staged, "err", err)
 	}
 	return "", err
 }

@@ -218,7 +218,7 @@ func (r *Runtime) pull(ctx context.Context, c client, i Image) (note string, err
 		return "", err
 	}
 	if !s.is(i.Digest) {
-		return "", fmt.Errorf("after its pull, %s stands for %q and not for %s", i.Name(), s.digests, i.Digest)
+		return "", fmt.Errorf("after its pull, %s points to %q and not to %s", i.Name(), s.digests, i.Digest)
 	}
 	return note, nil
 }

@@ -79,7 +79,7 @@ func (c *common) allowFound(w io.Writer, h host, p plan, clients []client) edit 
 			fmt.Fprintf(w, "note: only root can read that list, because the node's --data-dir %s does not exist. If the node runs as another user, repeat this command while it runs, with its --data-dir\n", h.dataDir)
 		}
 	case e.changes():
-		fmt.Fprintln(w, "the registries that this setup had allowed are taken back")
+		fmt.Fprintln(w, "the registries that this setup had allowed are no longer allowed")
 	}
 	return e
 }
@@ -109,7 +109,7 @@ func (h host) foundRegistries(p plan, clients []client) []string {
 type registryCommand struct {
 	Host     []string `arg:"" placeholder:"HOST" help:"Registries, as in the names of their images: HOST or HOST:PORT."`
 	SetupDir string   `env:"MESHD_SETUP_DIR" placeholder:"DIR" help:"The node's --setup-dir setting, if you have changed it."`
-	Undo     bool     `help:"Take the registries back."`
+	Undo     bool     `help:"Stop allowing the registries."`
 	DryRun   bool     `help:"Show the result without changing anything."`
 	Root     string   `default:"/" placeholder:"DIR" help:"Directory to treat as the host's root, to prepare a disk image or chroot. Unless it is /, setup does not ask the node."`
 

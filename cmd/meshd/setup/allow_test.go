@@ -163,7 +163,7 @@ func TestSetupRegistry(t *testing.T) {
 		{"registry https://A.example/", "peers: a.example\nno restart needed", []string{"a.example"}},
 		{"registry a.example", "nothing to change", []string{"a.example"}},
 		{"podman --registry b.example", "peers: b.example\n", []string{"a.example", "b.example"}},
-		{"podman --undo", "taken back", []string{"a.example"}},
+		{"podman --undo", "had allowed are no longer allowed", []string{"a.example"}},
 		{"podman --registry b.example", "", []string{"a.example", "b.example"}},
 		{"registry --undo b.example", "no longer allowed by setup: b.example", []string{"a.example"}},
 		{"registry --undo a.example", "no longer allowed by setup: a.example", nil},

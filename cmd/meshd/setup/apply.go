@@ -106,7 +106,7 @@ func (h host) failureOf(routes []Route) error {
 	for _, r := range routes {
 		switch {
 		case r.PublicWay == Fail:
-			return fmt.Errorf("pulls from %s fail with meshd as docker's proxy. Mend that before you restart docker, or run setup with --undo", r.Registry)
+			return fmt.Errorf("pulls from %s fail with meshd as docker's proxy. Fix that before you restart docker, or run setup with --undo", r.Registry)
 		case r.refused && h.named[r.Registry] != "":
 			return fmt.Errorf("%s refuses the login of --credentials: run setup again with a valid one", r.Registry)
 		}

@@ -66,7 +66,7 @@ func (h host) positionIn(l mirrorList) (p position) {
 		switch why := h.obstacle(l, m); {
 		case why == "":
 		case m.Server:
-			p.err = fmt.Errorf("%s: meshd would pull past the server %s: %s: %w", l.file, m.URL, why, errUnchanged)
+			p.err = fmt.Errorf("%s: meshd would bypass the server %s: %s: %w", l.file, m.URL, why, errUnchanged)
 		default:
 			p.last, p.note = true, fmt.Sprintf("%s stays before meshd in %s, so its images do not go through the mesh: %s", m.URL, l.file, why)
 		}

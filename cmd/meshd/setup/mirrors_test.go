@@ -21,7 +21,7 @@ func TestMeshdComesOnlyBeforeMirrorsThatItReadsThrough(t *testing.T) {
 		{"which the node reads", "containerd --certs-dir /certs --mirrors-from /certs/", elsewhere, cache, first, "meshd reads through"},
 		{"headers", "containerd", hosts, cache + "header.x = 'y'\n", last, "it needs headers"},
 		{"an authority out of sight", "containerd", hosts, cache + "ca = '/pki/ca.pem'\n", last, "does not find /pki/ca.pem"},
-		{"a server", "containerd", hosts, "server = 'cache.test'\nclient = 'c.pem'\n", "cache.test", "would pull past the server"},
+		{"a server", "containerd", hosts, "server = 'cache.test'\nclient = 'c.pem'\n", "cache.test", "would bypass the server"},
 		{"a registry's own folder", "containerd", "etc/containerd/certs.d/docker.io/hosts.toml", cache, "cache.test", "meshd setup containerd --registry docker.io"},
 		{"docker", "docker", "etc/docker/daemon.json", daemon, first, "meshd reads through https://cache.test"},
 		{"docker, not read", "docker --mirrors-from /certs", "etc/docker/daemon.json", daemon, last, "--mirrors-from /etc/docker/daemon.json"},
