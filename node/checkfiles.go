@@ -12,9 +12,9 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// fileDoubts returns a sentence for each unusable file that a node reads only when it needs it. It
+// fileWarnings returns a sentence for each unusable file that a node reads only when it needs it. It
 // starts all the same, because the file may be put right by then.
-func fileDoubts(cfg Config) (out []string) {
+func fileWarnings(cfg Config) (out []string) {
 	for _, r := range cfg.Origin.Registries {
 		if err := checkCredentials(r); err != nil {
 			out = append(out, fmt.Sprintf("--registry %s: its credentials cannot be used: %v", r.Host, err))

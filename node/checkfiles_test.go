@@ -51,7 +51,7 @@ func TestUnusableFilesAreNamed(t *testing.T) {
 			}
 			var c Config
 			row.use(&c, path)
-			got := strings.Join(fileDoubts(c), "\n")
+			got := strings.Join(fileWarnings(c), "\n")
 			if !strings.Contains(got, row.want) || strings.Contains(got, path) != (row.want != "") || strings.Contains(got, "hush") {
 				t.Errorf("got %q, want %q", got, row.want)
 			}

@@ -34,7 +34,7 @@ import (
 
 var crowdSize = flag.Int("nodes", 24, "number of nodes in TestFlashCrowd")
 
-// pacedRegistry is a registry with one blob, behind a line of limited speed.
+// pacedRegistry is a registry with one blob, behind a link of limited speed.
 type pacedRegistry struct {
 	*origintest.Registry
 	blob digest.Digest

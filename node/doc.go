@@ -42,7 +42,7 @@
 // its constructor.
 //
 // runOnce runs the tasks of the parts in stages, and stops the stages in order. A task returns when
-// its goroutines have ended. Some keep a file up to date (savefile.go, linefile.go). At last, all
+// its goroutines have ended. Some keep a file up to date (savefile.go, journal.go). At last, all
 // that the constructors have opened is closed in reverse order (closers.go).
 //
 // # How the packages are connected

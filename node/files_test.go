@@ -32,7 +32,7 @@ type fileSite struct {
 	etag atomic.Pointer[string]
 	hold atomic.Pointer[chan struct{}] // if not nil, writes wait until it is closed
 	held atomic.Int64                  // writes that have waited
-	line *rate.Limiter                 // bytes a second to all clients; nil: no limit
+	link *rate.Limiter                 // bytes a second to all clients; nil: no limit
 }
 
 func newFileSite(t *testing.T, size int) *fileSite {
@@ -91,8 +91,8 @@ func (w *sentWriter) Write(p []byte) (int, error) {
 		w.s.held.Add(1)
 		<-*hold
 	}
-	if w.s.line != nil {
-		_ = w.s.line.WaitN(context.Background(), len(p))
+	if w.s.link != nil {
+		_ = w.s.link.WaitN(context.Background(), len(p))
 	}
 	w.s.sent.Add(int64(len(p))) // before the client can read it
 	n, err := w.ResponseWriter.Write(p)
@@ -155,7 +155,7 @@ func TestFilesThroughMesh(t *testing.T) {
 	}
 	const size = 20 << 20
 	s := newFileSite(t, size)
-	s.line = rate.NewLimiter(5<<20, 1<<20)
+	s.link = rate.NewLimiter(5<<20, 1<<20)
 	seed, a, b := startFileMesh(t, s, true)
 	copies := func(t *testing.T, f func()) float64 {
 		t.Helper()
@@ -176,7 +176,7 @@ func TestFilesThroughMesh(t *testing.T) {
 	}
 
 	t.Run("a public file is read once, by the seed", func(t *testing.T) {
-		defer s.line.SetLimit(rate.Inf) // only this file comes over a line like that of a real server
+		defer s.link.SetLimit(rate.Inf) // only this file comes over a link like that of a real server
 		var tags [2]string
 		n := copies(t, func() {
 			var both sync.WaitGroup

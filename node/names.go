@@ -67,7 +67,7 @@ func (s *nameService) join(keeper *keep.Keeper) {
 
 // keepFile keeps the tags file up to date until ctx is done.
 func (s *nameService) keepFile(ctx context.Context) error {
-	return saveLines(ctx, s.path, saveTagsInterval, s.file, s.resolver.Changed())
+	return saveJournal(ctx, s.path, saveTagsInterval, s.file, s.resolver.Changed())
 }
 
 // announceManifests tells the DHT of the manifests that tags name, until ctx is done. The exchange is

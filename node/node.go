@@ -76,8 +76,8 @@ func build(ctx context.Context, cfg Config) (*node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	for _, doubt := range Doubts(cfg) {
-		log.Warn(doubt)
+	for _, warning := range Doubts(cfg) {
+		log.Warn(warning)
 	}
 	if down, up, origin := cfg.Exchange.DownloadLimit, cfg.Exchange.UploadLimit, cfg.Origin.Limit; down+up+origin > 0 {
 		log.Infow("rate limits", "download", down.Both(), "upload", up.Both(), "origin", origin.Both())

@@ -21,8 +21,8 @@ func check(ctx context.Context, c node.Config, std cli.Streams) error {
 	if err := node.CheckConfig(c); err != nil {
 		return err
 	}
-	for _, doubt := range node.Doubts(c) {
-		fmt.Fprintf(std.Err, "warning: %s\n", c.Source.Fault(doubt))
+	for _, warning := range node.Doubts(c) {
+		fmt.Fprintf(std.Err, "warning: %s\n", c.Source.Fault(warning))
 	}
 	for _, limit := range []struct {
 		flag string

@@ -22,7 +22,7 @@ import (
 func BenchmarkGet(b *testing.B) {
 	harness.NeedPrograms(b, "curl")
 	hosts, size := setting("MESHD_GET_HOSTS", 8), setting("MESHD_GET_MIB", 256)*harness.MiB
-	const line = 40 * harness.MiB
+	const link = 40 * harness.MiB
 	for _, way := range []string{"meshd get", "curl"} {
 		b.Run(way, func(b *testing.B) {
 			var specs []harness.NodeSpec
@@ -30,7 +30,7 @@ func BenchmarkGet(b *testing.B) {
 				specs = append(specs, harness.NodeSpec{Zone: "east", Seed: i == 0})
 			}
 			m, s := harness.NewFilesMesh(b, size, specs...)
-			s.Line = rate.NewLimiter(line, harness.MiB)
+			s.Line = rate.NewLimiter(link, harness.MiB)
 			var took, worst []float64
 			for b.Loop() {
 				file := "/etag/file" + strconv.Itoa(len(took)) // a new file in each round
@@ -40,7 +40,7 @@ func BenchmarkGet(b *testing.B) {
 						gets = append(gets, func() error {
 							out := filepath.Join(n.Dir, "curled")
 							defer os.Remove(out)
-							_, err := harness.RunWithin(harness.ClientTimeout+4*time.Duration(hosts*size/line)*time.Second, nil, "curl", "-sS", "-f", "-o", out, s.URL("/etag/"+strconv.Itoa(i)))
+							_, err := harness.RunWithin(harness.ClientTimeout+4*time.Duration(hosts*size/link)*time.Second, nil, "curl", "-sS", "-f", "-o", out, s.URL("/etag/"+strconv.Itoa(i)))
 							return err
 						})
 						continue

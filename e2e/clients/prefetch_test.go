@@ -113,7 +113,7 @@ func awaitIdle(t *testing.T, n *harness.Node) {
 const smallLayer = 4 << 10
 
 // dockerd requests three layers at a time. While the registry holds these back, the node fetches the
-// small ones above them, although its cache is full. It leaves the line to the client, so the large one
+// small ones above them, although its cache is full. It leaves the link to the client, so the large one
 // has to wait.
 func TestSmallUpperLayersComeBeforeDockerAsks(t *testing.T) {
 	t.Parallel()

@@ -336,13 +336,13 @@ func (c *inMemory) fetch(node int, i oci.Image, pin bool) error {
 // doctor makes the calls of meshd doctor --outage.
 func (c *inMemory) doctor(node int, i oci.Image, password string) (ok bool, until time.Time) {
 	p := c.running[node].Load()
-	drill := p.mirror.Names().NewDrill(names.Caller{Ref: i.Ref, Auth: authorization(strings.TrimPrefix(i.Repository, "models/"), password)})
-	defer drill.Close()
-	parts, err := contentsOf(i, drill.Manifest)
+	outageCheck := p.mirror.Names().NewDrill(names.Caller{Ref: i.Ref, Auth: authorization(strings.TrimPrefix(i.Repository, "models/"), password)})
+	defer outageCheck.Close()
+	parts, err := contentsOf(i, outageCheck.Manifest)
 	for _, l := range parts.Layers {
-		if !slices.ContainsFunc(drill.Blob(context.Background(), l.Digest, privateName(l.Digest)), c.has) {
+		if !slices.ContainsFunc(outageCheck.Blob(context.Background(), l.Digest, privateName(l.Digest)), c.has) {
 			return false, until
 		}
 	}
-	return err == nil, drill.Until
+	return err == nil, outageCheck.Until
 }

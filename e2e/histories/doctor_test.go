@@ -206,10 +206,10 @@ func TestDoctorKnowsTheLayersOfARestoredManifest(t *testing.T) {
 		h.play(step{Action: "pull", Repository: "app", Killed: true})
 		image := name{"app", h.repositories["app"].versions["main"]}.image()
 		layer := oci.Parts(h.content[image.Digest.String()])[0].Digest
-		drill := c.running[seed].Load().mirror.Names().NewDrill(names.Caller{Ref: image.Ref})
-		defer drill.Close()
-		if len(drill.Blob(context.Background(), layer, privateName(layer))) == 0 {
-			h.fail("the drill refuses a layer that a client would get")
+		outageCheck := c.running[seed].Load().mirror.Names().NewDrill(names.Caller{Ref: image.Ref})
+		defer outageCheck.Close()
+		if len(outageCheck.Blob(context.Background(), layer, privateName(layer))) == 0 {
+			h.fail("the outage check refuses a layer that a client would get")
 		}
 	})
 }

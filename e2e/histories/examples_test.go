@@ -85,7 +85,7 @@ func TestPasswordGetsNewerVersionThanStrangersInOutage(t *testing.T) {
 
 // A node loses its file of grants, and then sees that a scanner blocks an image. Other nodes still
 // know that the registry gave that image to a password, and tell it so in the outage.
-func TestBlockedImageStaysFromMembersOfANodeThatDidNotHoldIt(t *testing.T) {
+func TestBlockedImageStaysFromRepositoryGrantsOfANodeThatDidNotHoldIt(t *testing.T) {
 	const otherTag = 3
 	inExample(t, fromAnyone, func(h *history, _ *inMemory) {
 		for _, s := range []step{
@@ -107,7 +107,7 @@ func TestBlockedImageStaysFromMembersOfANodeThatDidNotHoldIt(t *testing.T) {
 }
 
 // After one image is refused, the node asks about another one, and finds that blocked too.
-func TestBlockedImageStaysFromMembersIfOnlyAProbeHasMetIt(t *testing.T) {
+func TestBlockedImageStaysFromRepositoryGrantsIfOnlyAProbeHasMetIt(t *testing.T) {
 	const otherTag = 3
 	inExample(t, notShared, func(h *history, _ *inMemory) {
 		for _, s := range []step{

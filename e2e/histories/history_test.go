@@ -361,7 +361,7 @@ func (h *history) pull(s step, n name) error {
 		h.vouched = given{request: c.request, version: got}
 		h.vouchedAt = time.Now()
 	case got != "" && n.isDigest() && h.vouched.node == s.Node && h.vouched.version == got && time.Since(h.vouchedAt) < time.Minute:
-		// A trusted node's word for a tag also counts for its digest, so that the pull can go on.
+		// A trusted node's report of a tag also counts for its digest, so that the pull can go on.
 	case status != http.StatusOK && time.Since(h.hurriedAt) <= accessTTL:
 		// Later than that, no client gets what a direct pull would be refused.
 	case status == http.StatusForbidden && h.health == limitsAnonymous && h.spec.mustNotGet(request{s.Node, "", n}, got, true) == "":

@@ -59,9 +59,9 @@ func (s *spec) mayKnowOf(q request, is func(response) bool) response {
 	})
 }
 
-// mayGetAsMember reports whether a client may get a version that other passwords have pulled. Its
+// mayGetByRepositoryGrant reports whether a client may get a version that other passwords have pulled. Its
 // own password must have read the repository lately, and once while strangers could not.
-func (s *spec) mayGetAsMember(q request, version string) bool {
+func (s *spec) mayGetByRepositoryGrant(q request, version string) bool {
 	accepted := s.mayKnowOf(q, func(response) bool { return true })
 	if s.mayKnowOf(q, s.wasPrivate).order == 0 || time.Since(accepted.at) > stalePrivate+margin {
 		return false
@@ -74,7 +74,7 @@ func (s *spec) mayGetAsMember(q request, version string) bool {
 		switch {
 		case r.password == "", !s.mustHeed(q.node, r):
 			return false
-		case r.order <= s.damaged[q.node] && accepted.order > s.damaged[q.node]: // a new membership
+		case r.order <= s.damaged[q.node] && accepted.order > s.damaged[q.node]: // a new repository grant
 			return false
 		case r.password != q.password:
 			blocked := aboutImage && r.status == http.StatusPreconditionFailed
@@ -98,10 +98,10 @@ func (s *spec) wasPrivate(permission response) bool {
 	})
 }
 
-// mustGetAsMember reports whether a client has to get a private image that another password has
+// mustGetByRepositoryGrant reports whether a client has to get a private image that another password has
 // pulled. The repository was never public, and has refused nothing to valid passwords.
-func (s *spec) mustGetAsMember(q request, image held) bool {
-	doubtful := s.last(func(r response) bool {
+func (s *spec) mustGetByRepositoryGrant(q request, image held) bool {
+	suspect := s.last(func(r response) bool {
 		switch {
 		case r.repository == "":
 			return r.password == q.password
@@ -110,7 +110,7 @@ func (s *spec) mustGetAsMember(q request, image held) bool {
 		}
 		return (r.password == "") == (r.status == http.StatusOK)
 	})
-	if doubtful.order > 0 || !s.lastLimit.IsZero() {
+	if suspect.order > 0 || !s.lastLimit.IsZero() {
 		return false
 	}
 	isKnown := func(h held, within time.Duration) bool {

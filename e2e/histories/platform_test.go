@@ -44,7 +44,7 @@ func (h *history) change(edit func(*repository)) {
 const brokenHealth = 3
 
 // The node has a public copy of the platform, so no password has asked the registry for that manifest.
-func TestMemberGetsThePlatformOfAnIndexThatHasTurnedPrivate(t *testing.T) {
+func TestRepositoryGrantGetsThePlatformOfAnIndexThatHasTurnedPrivate(t *testing.T) {
 	const host, otherTag = 1, 3
 	inExample(t, notShared, func(h *history, _ *inMemory) {
 		h.playApp(

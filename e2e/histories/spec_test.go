@@ -271,10 +271,10 @@ func (s *spec) mustNotGet(q request, version string, limited bool) string {
 		return r.password == q.password && s.mustEnd(r, q.name, version) && s.mustHeed(q.node, r)
 	})
 	granted := outlasts(own, refused) && time.Since(own.at) < stalePrivate+margin
-	if q.password != "" && !s.isBanned(q, q.password) && (granted || s.mayGetAsMember(q, version)) {
+	if q.password != "" && !s.isBanned(q, q.password) && (granted || s.mayGetByRepositoryGrant(q, version)) {
 		return ""
 	}
-	return "the registry's last word is not a permission"
+	return "the registry's last response is not a permission"
 }
 
 // mustGet returns the response with the oldest version that will do for a client in an outage: the
@@ -338,7 +338,7 @@ func (s *spec) mustServe(q request, version string, isNewest, limited bool) bool
 		case h.repository != q.repository || h.version != version || !s.running[h.node]:
 		case h.public && listed && stands(public) && time.Since(public.at) < stale-margin:
 			return true
-		case isOwn(h), s.mustGetAsMember(q, h):
+		case isOwn(h), s.mustGetByRepositoryGrant(q, h):
 			return true
 		case s.vouch && !limited && s.isPinned(seed, q.name, version):
 			return true
@@ -383,7 +383,7 @@ func (s *spec) overdue() string {
 		case !s.running[h.node]:
 		case h.pinned && time.Since(renewed.at) > stale/7+margin:
 			return fmt.Sprintf("node %d has not renewed its pin of %v", h.node, h.name)
-		case s.sharing == fromAnyone: // the seed may have taken the word of a host
+		case s.sharing == fromAnyone: // the seed may have believed the report of a host
 		case !s.running[seed], h.isDigest(), atSeed.order > host.order, atSeed.version == host.version, time.Since(host.at) > stale/2:
 		case atSeed.banned, !s.last(func(r response) bool { return r.banned }).at.Before(host.at): // the seed has tried
 		case host.version != "" && min(host.order, seedRefused.order) > h.order: // the host has only checked that refusal

@@ -51,7 +51,7 @@ func TestCachedDenialIsNoProofOfADeletion(t *testing.T) {
 
 // The registry has refused a password the manifest of one platform, at the seed. Another host hears
 // of that only when it asks about this manifest, after it has served the index.
-func TestIndexDoesNotLiftTheRefusalOfAPlatformForAMember(t *testing.T) {
+func TestIndexDoesNotLiftTheRefusalOfAPlatformForARepositoryGrant(t *testing.T) {
 	const otherTag = 3
 	r := newRegistry(http.StatusUnauthorized)
 	r.harbor, r.spec.sharing = true, fromAnyone

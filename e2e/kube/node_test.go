@@ -25,7 +25,7 @@ type node struct {
 	addr       string            // its only one
 	pods       string            // the addresses of its pods
 	dir        string            // etc has what is changed in /etc
-	keeper     *harness.Process  // keeps the namespaces
+	holder     *harness.Process  // keeps the namespaces
 	etc        map[string]string // the changes in /etc before it joined
 }
 
@@ -118,15 +118,15 @@ func (c *cluster) bootNode(zone string) *node {
 	}
 	keep := exec.Command("unshare", args...)
 	keep.Env = append(os.Environ(), "DIR="+n.dir)
-	n.keeper = harness.StartProcess(t, n.name, keep)
-	n.keeper.WaitFor(t, "its mounts", time.Minute, func() error {
-		if !strings.Contains(n.keeper.Output(), "ready") {
-			return fmt.Errorf("%q", n.keeper.Output())
+	n.holder = harness.StartProcess(t, n.name, keep)
+	n.holder.WaitFor(t, "its mounts", time.Minute, func() error {
+		if !strings.Contains(n.holder.Output(), "ready") {
+			return fmt.Errorf("%q", n.holder.Output())
 		}
 		return nil
 	})
 	link := fmt.Sprintf("veth%d", number)
-	c.run("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", strconv.Itoa(n.keeper.Cmd.Process.Pid))
+	c.run("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", strconv.Itoa(n.holder.Cmd.Process.Pid))
 	c.run("ip", "link", "set", link, "master", bridge, "up")
 	n.run(t, "ip", "addr", "add", n.addr+"/24", "dev", "eth0")
 	n.run(t, "ip", "link", "set", "eth0", "up")
@@ -173,7 +173,7 @@ func (n *node) startContainerd(t testing.TB, two bool) {
 
 // command returns a command that runs on the node.
 func (n *node) command(name string, args ...string) *exec.Cmd {
-	enter := []string{"--target", strconv.Itoa(n.keeper.Cmd.Process.Pid), "--mount", "--net", "--", name}
+	enter := []string{"--target", strconv.Itoa(n.holder.Cmd.Process.Pid), "--mount", "--net", "--", name}
 	return exec.Command("nsenter", append(enter, args...)...)
 }
 

@@ -68,19 +68,19 @@ func TestSeedKeepsTheTagOfAnUnlistedRegistry(t *testing.T) {
 		return []string{"--registry", s.registry + "=" + s.Origin}
 	}
 	s.Start(t, seed, host, host)
-	keeper, trusted, untrusted := s.Nodes[0], s.Nodes[1], s.Nodes[2]
-	harness.Must(t, os.WriteFile(s.BootstrapFile(), fmt.Appendf(nil, "%s:65003\n%s:65003\n", keeper.Host, trusted.Host), 0o600))
-	believed, doubted := s.push(t, "team/believed"), s.push(t, "team/doubted")
-	harness.Must(t, pull(t, untrusted, doubted, ""))
+	witness, trusted, untrusted := s.Nodes[0], s.Nodes[1], s.Nodes[2]
+	harness.Must(t, os.WriteFile(s.BootstrapFile(), fmt.Appendf(nil, "%s:65003\n%s:65003\n", witness.Host, trusted.Host), 0o600))
+	believed, unconfirmed := s.push(t, "team/believed"), s.push(t, "team/unconfirmed")
+	harness.Must(t, pull(t, untrusted, unconfirmed, ""))
 	harness.Must(t, pull(t, trusted, believed, ""))
-	waitUntilListed(t, keeper, believed)
+	waitUntilListed(t, witness, believed)
 	for _, n := range s.Nodes[1:] {
 		harness.Must(t, n.Terminate(t, time.Minute))
 	}
 	s.set(always(http.StatusServiceUnavailable))
 	n := s.join(t)
 	harness.Must(t, pull(t, n, believed, ""))
-	harness.Must(t, answers(n, doubted.Repo+"/manifests/"+doubted.Tag, http.StatusServiceUnavailable)())
+	harness.Must(t, answers(n, unconfirmed.Repo+"/manifests/"+unconfirmed.Tag, http.StatusServiceUnavailable)())
 }
 
 // TestNoReferrersInAnOutage: this registry has no list of referrers, and the image no tag for them. A

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	doubtTime     = 500 * time.Millisecond // a request waits this long before the mirror is probed
+	probeDelay    = 500 * time.Millisecond // a request waits this long before the mirror is probed
 	probePatience = time.Second            // a mirror that needs longer for the probe is silent
 	probeTimeout  = 15 * time.Second       // the probe goes on, because the mirror may only be far away
 	probeInterval = 5 * time.Second        // from the end of one probe to the next, at least
@@ -89,7 +89,7 @@ func (p *Pulse) IsDown() bool {
 	case running == nil:
 		return p.err != nil
 	case p.err != nil: // it only gets the time to show that it is back
-		return time.Since(running.began) >= doubtTime
+		return time.Since(running.began) >= probeDelay
 	case running.connected.Load():
 		return time.Since(running.began) >= responseLimit
 	}
@@ -99,7 +99,7 @@ func (p *Pulse) IsDown() bool {
 // Watch accompanies a request to the mirror, and probes the mirror unless ctx ends soon. It returns
 // what Err says after the probe, or nil if ctx ends first.
 func (p *Pulse) Watch(ctx context.Context) error {
-	if !sleep.For(ctx, doubtTime) {
+	if !sleep.For(ctx, probeDelay) {
 		return nil
 	}
 	p.mu.Lock()

@@ -33,16 +33,16 @@ type LimitsAnswer struct {
 
 func (a *API) limitsAnswer(context.Context) any {
 	l := a.limits()
-	var doubts []string
+	var warnings []string
 	for _, row := range []struct {
 		name string
 		rate units.Rate
 	}{{"download", l.Download}, {"upload", l.Upload}, {"origin", l.Origin}} {
-		if doubt := config.DoubtRate(row.name, row.rate); doubt != "" {
-			doubts = append(doubts, doubt)
+		if warning := config.DoubtRate(row.name, row.rate); warning != "" {
+			warnings = append(warnings, warning)
 		}
 	}
-	return LimitsAnswer{l, strings.Join(doubts, "; ")}
+	return LimitsAnswer{l, strings.Join(warnings, "; ")}
 }
 
 func (a *API) limits() Limits {

@@ -68,8 +68,8 @@ func (a *API) postOutage(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), outageTimeout)
 	defer cancel()
-	p := outagePull{api: a, image: image, drill: a.Mirror.Names().NewDrill(names.Caller{Ref: image.Ref, Auth: a.Mirror.Unseal(q.Authorization)})}
-	defer p.drill.Close()
+	p := outagePull{api: a, image: image, outage: a.Mirror.Names().NewDrill(names.Caller{Ref: image.Ref, Auth: a.Mirror.Unseal(q.Authorization)})}
+	defer p.outage.Close()
 	p.run(ctx, platforms)
 	p.Check = a.Reword(p.Check)
 	return admin.WriteJSON(w, http.StatusOK, p.OutageCheck)
@@ -78,9 +78,9 @@ func (a *API) postOutage(w http.ResponseWriter, r *http.Request) error {
 // outagePull takes the steps of a pull in an outage, but only looks for the layers.
 type outagePull struct {
 	OutageCheck
-	api   *API
-	image preheat.Image
-	drill *names.Drill
+	api    *API
+	image  preheat.Image
+	outage *names.Drill
 }
 
 // adviceLogin is the advice for an image that may be private.
@@ -130,7 +130,7 @@ func (p *outagePull) findBlobs(ctx context.Context, blobs []preheat.Layer) (prob
 	if len(p.Missing) == 0 {
 		return "", ""
 	}
-	if slices.ContainsFunc(p.drill.Unconfirmed, p.isMissing) {
+	if slices.ContainsFunc(p.outage.Unconfirmed, p.isMissing) {
 		return "the registry has not confirmed to this host that this client may read " + listSome(p.Missing), adviceLogin
 	}
 	problem = fmt.Sprintf("%d of %d blobs are on no host: %s", len(p.Missing), len(blobs), listSome(p.Missing))
@@ -152,14 +152,14 @@ func (p *outagePull) addHolders(hosts ...string) {
 
 // describeSuccess says from where and until when the image would come.
 func (p *outagePull) describeSuccess() {
-	p.Level, p.Until = doctor.OK, p.drill.Until.UTC().Truncate(time.Second)
+	p.Level, p.Until = doctor.OK, p.outage.Until.UTC().Truncate(time.Second)
 	p.Found = fmt.Sprintf("%.19s from %s, ", p.Digest, cmp.Or(listSome(p.From), thisHost))
 	if p.Until.IsZero() {
 		p.Found += "while it is pinned or kept"
 	} else {
 		p.Found += "until " + p.Until.Format("2006-01-02 15:04 MST")
 	}
-	if id := p.drill.From; id != "" {
+	if id := p.outage.From; id != "" {
 		p.NamedBy = cmp.Or(p.api.hostNames()[id], id)
 		p.Found += ", according to the trusted node " + p.NamedBy
 	}
@@ -167,7 +167,7 @@ func (p *outagePull) describeSuccess() {
 
 // Manifest implements preheat.Reader.
 func (p *outagePull) Manifest(ctx context.Context, i oci.Image, _ string) (preheat.Document, error) {
-	doc, err := p.drill.Manifest(ctx, i)
+	doc, err := p.outage.Manifest(ctx, i)
 	if err != nil {
 		p.Missing = append(p.Missing, i.Reference())
 	}
@@ -176,7 +176,7 @@ func (p *outagePull) Manifest(ctx context.Context, i oci.Image, _ string) (prehe
 
 // Referrers implements preheat.Reader.
 func (p *outagePull) Referrers(ctx context.Context, attestation oci.Image, _ string, _ bool) (preheat.Referrers, error) {
-	l, err := p.drill.Referrers(ctx, attestation)
+	l, err := p.outage.Referrers(ctx, attestation)
 	return preheat.Referrers{Index: l.Data}, err
 }
 
@@ -185,7 +185,7 @@ func (p *outagePull) Referrers(ctx context.Context, attestation oci.Image, _ str
 func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (elsewhere [][]digest.Digest) {
 	for _, b := range blobs {
 		private, _ := backend.PrivateName(p.image.Ref, b.Digest)
-		switch names := p.drill.Blob(ctx, b.Digest, cmp.Or(private, b.Digest)); {
+		switch names := p.outage.Blob(ctx, b.Digest, cmp.Or(private, b.Digest)); {
 		case len(names) == 0:
 			p.Missing = append(p.Missing, b.Digest.String())
 		case slices.ContainsFunc(names, p.api.isComplete):

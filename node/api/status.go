@@ -99,8 +99,8 @@ func (a *API) Status() Status {
 		s.NotKept = &reworded
 	}
 	zones := a.Topology.Zones()
-	if doubt := a.Zone.Doubt(zones); doubt != "" {
-		s.ZoneProblem = doubt
+	if warning := a.Zone.Doubt(zones); warning != "" {
+		s.ZoneProblem = warning
 	}
 	s.Zones = []Zone{}
 	between := a.Topology.ZoneRTTs(a.Zone.Name)

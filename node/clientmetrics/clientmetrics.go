@@ -26,10 +26,10 @@ type Metrics struct {
 	models    *prometheus.CounterVec
 
 	mu    sync.Mutex
-	names map[string]bool // of the models that have a line of their own
+	names map[string]bool // of the models that have a time series of their own
 }
 
-// maxModels is how many models have a line of their own.
+// maxModels is how many models have a time series of their own.
 const maxModels = 100
 
 // New returns Metrics without any measurement.

@@ -37,8 +37,8 @@ func (n *Node) checkIdentity(context.Context) []Check {
 // checkSettings names settings that are valid but probably a mistake.
 func (n *Node) checkSettings(context.Context) []Check {
 	var out []Check
-	for _, doubt := range n.Config.Doubts() {
-		out = append(out, Check{Warn, "settings", doubt, "correct it and restart the node, unless it is intended"})
+	for _, warning := range n.Config.Doubts() {
+		out = append(out, Check{Warn, "settings", warning, "correct it and restart the node, unless it is intended"})
 	}
 	return out
 }

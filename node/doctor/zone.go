@@ -19,9 +19,9 @@ func zoneChecks(z zonesource.Zone, next string, zones []topology.Zone) []Check {
 	if z.Problem != "" {
 		out = append(out, Check{Warn, "zone source", z.Problem, "correct --zone-from, or set --zone; then restart the node"})
 	}
-	switch doubt := z.Doubt(zones); {
-	case doubt != "":
-		return append(out, Check{Warn, "zone", doubt, "correct --zone (or the label that --zone-from reads) on this node or on the others, and restart it"})
+	switch warning := z.Doubt(zones); {
+	case warning != "":
+		return append(out, Check{Warn, "zone", warning, "correct --zone (or the label that --zone-from reads) on this node or on the others, and restart it"})
 	case next != "":
 		return append(out, Check{OK, "zone", fmt.Sprintf("%s; %s once nothing is being pulled", z.Name, next), ""})
 	case z.Source == zonesource.None && len(zones) > 0:

@@ -155,7 +155,7 @@ func TestNothingStopsAHealthyFleet(t *testing.T) {
 	})
 }
 
-func TestForbiddenRepositoriesHoldBackNoOthers(t *testing.T) {
+func TestForbiddenRepositoriesPauseNoOthers(t *testing.T) {
 	checkFleets(t, func(t *rapid.T, f *fleet) {
 		f.loginStatus = http.StatusOK // so no test proves the password
 		f.each(func(n *node) { _ = n.get(t.Context(), "foreign"+f.newImage()) })
@@ -163,7 +163,7 @@ func TestForbiddenRepositoriesHoldBackNoOthers(t *testing.T) {
 	})
 }
 
-func TestWrongPasswordsOfPeersHoldBackNoOlderOne(t *testing.T) {
+func TestWrongPasswordsOfPeersPauseNoOlderOne(t *testing.T) {
 	checkFleets(t, func(t *rapid.T, f *fleet) {
 		good := f.pick()
 		if rapid.Bool().Draw(t, "short-lived tokens") {

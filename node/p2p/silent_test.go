@@ -23,8 +23,8 @@ func TestHostIsAwayOnlyAfterAnUnansweredDial(t *testing.T) {
 		{"the dial has just begun", near, dialTime / 2, false, 0},
 		{"the dial gets no answer", near, dialTime, false, time.Hour},
 		{"the same from far away", far, dialTime, false, 0},
-		{"pieces come", near, fullLineTime / 2, true, 0},
-		{"only pieces come, for long", near, fullLineTime, true, time.Hour},
+		{"pieces come", near, fullLinkTime / 2, true, 0},
+		{"only pieces come, for long", near, fullLinkTime, true, time.Hour},
 	} {
 		if got := awayFor(row.state, row.dialed, row.heard); got != row.want {
 			t.Errorf("%s: away for %v, want %v", row.name, got, row.want)

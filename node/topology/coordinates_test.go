@@ -259,9 +259,9 @@ func settledMap() *Map {
 }
 
 // memberAt returns a member whose coordinate is x seconds from the origin, with the claimed error
-// doubt.
-func memberAt(id string, x, doubt float32) gossip.Member {
-	return gossip.Member{ID: peer.ID(id), Zone: "a", Coord: &gossip.Coordinate{Vec: [gossip.Dimensions]float32{x}, Error: doubt}}
+// uncertainty.
+func memberAt(id string, x, uncertainty float32) gossip.Member {
+	return gossip.Member{ID: peer.ID(id), Zone: "a", Coord: &gossip.Coordinate{Vec: [gossip.Dimensions]float32{x}, Error: uncertainty}}
 }
 
 func TestNearestMembersAreDialedFirst(t *testing.T) {

@@ -23,7 +23,7 @@ const (
 	minRedial        = time.Second // wait after the first failed dial; doubles
 	maxRedial        = 2 * time.Minute
 	unreachableAfter = 3               // after this many failed dials the node also connects to another member
-	handOverTime     = 2 * time.Second // for streams to move from a forwarded connection to a direct one
+	drainTime        = 2 * time.Second // for streams to move from a forwarded connection to a direct one
 	protectTag       = "meshd/topology"
 )
 
@@ -117,7 +117,7 @@ func (m *Map) onConnected(n network.Network, c network.Conn) {
 		}
 	})
 	if len(n.ConnsToPeer(id)) > 1 && slices.ContainsFunc(n.ConnsToPeer(id), isForwarded) {
-		time.AfterFunc(handOverTime, func() { closeForwarded(n, id) })
+		time.AfterFunc(drainTime, func() { closeForwarded(n, id) })
 	}
 }
 

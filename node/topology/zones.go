@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// mislabelFactor says when the zone label of a node is doubted: when the other members of its zone
+// mislabelFactor says when the zone label of a node is suspect: when the other members of its zone
 // are this many times as far away as those of another zone, and farther than nearRTT.
 const mislabelFactor = 10
 
@@ -50,11 +50,11 @@ func (m *Map) Zones() []Zone {
 	return out
 }
 
-// CheckZone compares this node's own zone with the nearest other zone, and returns both. doubted
+// CheckZone compares this node's own zone with the nearest other zone, and returns both. suspect
 // is true if the RTTs contradict the node's zone, because its members are mislabelFactor times as
 // far away as those of the other zone. Then the label of this node is wrong, or those of its
 // neighbours are.
-func CheckZone(own string, zones []Zone) (mine, other Zone, doubted bool) {
+func CheckZone(own string, zones []Zone) (mine, other Zone, suspect bool) {
 	for _, z := range zones {
 		switch {
 		case z.Measured == 0:
@@ -64,6 +64,6 @@ func CheckZone(own string, zones []Zone) (mine, other Zone, doubted bool) {
 			other = z
 		}
 	}
-	doubted = mine.Measured > 0 && other.Measured > 0 && mine.Median > nearRTT && mine.Median >= mislabelFactor*other.Median
-	return mine, other, doubted
+	suspect = mine.Measured > 0 && other.Measured > 0 && mine.Median > nearRTT && mine.Median >= mislabelFactor*other.Median
+	return mine, other, suspect
 }

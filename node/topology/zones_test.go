@@ -31,9 +31,9 @@ func TestMislabelledZoneIsDetected(t *testing.T) {
 		{"not measured", []Zone{zone("b", 0, 0), zone("own", 3, 10*ms)}, ""},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			mine, other, doubted := CheckZone("own", row.zones)
-			if doubted != (row.other != "") || doubted && (other.Name != row.other || mine.Name != "own") {
-				t.Errorf("%t: %+v against %+v", doubted, mine, other)
+			mine, other, suspect := CheckZone("own", row.zones)
+			if suspect != (row.other != "") || suspect && (other.Name != row.other || mine.Name != "own") {
+				t.Errorf("%t: %+v against %+v", suspect, mine, other)
 			}
 		})
 	}

@@ -77,8 +77,8 @@ func (z Zone) IsInferred() bool { return z.Source == Inferred || z.Source == Non
 // Doubt explains why round-trip times contradict a zone that the operator gave. It returns "" if
 // they do not, and for an inferred zone, which the node corrects by itself.
 func (z Zone) Doubt(zones []topology.Zone) string {
-	mine, other, doubted := topology.CheckZone(z.Name, zones)
-	if z.IsInferred() || !doubted {
+	mine, other, suspect := topology.CheckZone(z.Name, zones)
+	if z.IsInferred() || !suspect {
 		return ""
 	}
 	return fmt.Sprintf("this node is configured to be in zone %s, but the nodes there are %v away (median of %d) and those in %s %v (median of %d): "+

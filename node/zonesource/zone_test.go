@@ -47,7 +47,7 @@ func TestFindPrefersFlagThenSourceThenSavedZone(t *testing.T) {
 	}
 }
 
-func TestDoubtConcernsConfiguredZonesOnly(t *testing.T) {
+func TestZoneWarningConcernsConfiguredZonesOnly(t *testing.T) {
 	zones := []topology.Zone{
 		{Name: "fra1", Members: 3, Measured: 3, Median: 80 * time.Millisecond},
 		{Name: "fra2", Members: 3, Measured: 3, Median: time.Millisecond},

@@ -13,9 +13,9 @@ import (
 // A request for a range may wait because the registry is slow, or because it never answers ranges. A
 // plain GET beside it tells which, before CRI-O cancels the pull after 10 s.
 const (
-	rangeDoubt     = 3 * time.Second  // after this the plain GET is sent
-	lateRangeDoubt = 30 * time.Second // the same if ranges have worked: this blob may be stored elsewhere
-	rangeGrace     = 3 * time.Second  // the range may be answered so much later than the plain GET
+	rangeWait     = 3 * time.Second  // after this the plain GET is sent
+	longRangeWait = 30 * time.Second // the same if ranges have worked: this blob may be stored elsewhere
+	rangeGrace    = 3 * time.Second  // the range may be answered so much later than the plain GET
 )
 
 var errRangeIgnored = fmt.Errorf("%w: only a request without a range is answered", ErrTimeout)
@@ -48,7 +48,7 @@ func (c *Client) awaitRange(ctx context.Context, q *query, r BlobRequest) (*Body
 // ignoresRange reports whether a plain GET is answered long before ctx ends. It sends none to a
 // registry that limits downloads, where requests wait for their turn.
 func (c *Client) ignoresRange(ctx context.Context, q *query, r BlobRequest) bool {
-	if !sleep.For(ctx, rangeDoubt) || c.unsupported.workedLately(q, rangeRequest) && !sleep.For(ctx, lateRangeDoubt-rangeDoubt) {
+	if !sleep.For(ctx, rangeWait) || c.unsupported.workedLately(q, rangeRequest) && !sleep.For(ctx, longRangeWait-rangeWait) {
 		return false
 	}
 	return !c.limits.refusedLately(q.ep.name) && c.answersPlainGet(ctx, r) && sleep.For(ctx, rangeGrace)

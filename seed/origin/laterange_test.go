@@ -19,8 +19,8 @@ func TestPatientRequestForARange(t *testing.T) {
 		err                 error
 	}{
 		"the registry is slow":     {ranges: 3 * time.Minute, plain: 3 * time.Minute, took: 3 * time.Minute, ranged: true},
-		"it never answers a range": {ranges: never, took: rangeDoubt + rangeGrace},
-		"it answers other ranges":  {ranges: never, worked: true, took: lateRangeDoubt + rangeGrace},
+		"it never answers a range": {ranges: never, took: rangeWait + rangeGrace},
+		"it answers other ranges":  {ranges: never, worked: true, took: longRangeWait + rangeGrace},
 		"it limits downloads":      {ranges: time.Minute, limited: true, took: time.Minute, ranged: true},
 		"it never sends the blob":  {ranges: never, plain: never, took: 10 * time.Minute, err: ErrTimeout},
 		"it answers nothing":       {ping: never, ranges: never, plain: never, took: headerTimeout, err: ErrTimeout},

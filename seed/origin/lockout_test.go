@@ -55,7 +55,7 @@ func (p *passwordCounter) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-func TestRefusedCredentialsOfTheOperatorAreHeldBack(t *testing.T) {
+func TestRefusedCredentialsOfTheOperatorArePaused(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "credentials")
 	if err := os.WriteFile(file, []byte("seed:secret"), 0o600); err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ func (noTurns) Take(context.Context, Login) (LoginTurn, error) {
 	return LoginTurn{}, ErrPeersRefused
 }
 
-func TestPeersHoldBackNoClientWithTheSamePassword(t *testing.T) {
+func TestPeersPauseNoClientWithTheSamePassword(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "credentials")
 	if err := os.WriteFile(file, []byte("seed:secret"), 0o600); err != nil {
 		t.Fatal(err)

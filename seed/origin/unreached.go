@@ -69,14 +69,14 @@ func (cs *contacts) begin(host string) contact {
 
 // watch returns the context for one HTTP request to u, and a function to call when it has returned.
 func (cs *contacts) watch(ctx context.Context, u *url.URL) (_ context.Context, end func()) {
-	var resolving, doubted, connected atomic.Bool
+	var resolving, reported, connected atomic.Bool
 	var timers []*time.Timer
 	began, before := time.Now(), cs.begin(u.Host)
 	if notify, ok := ctx.Value(unreachedKey{}).(func()); ok && !before.reached {
 		after := func(patience time.Duration, applies func() bool) {
 			timers = append(timers, time.AfterFunc(max(patience-began.Sub(before.since), leastPatience), func() {
 				if applies() && !connected.Load() {
-					doubted.Store(true)
+					reported.Store(true)
 					notify()
 				}
 			}))
@@ -88,7 +88,7 @@ func (cs *contacts) watch(ctx context.Context, u *url.URL) (_ context.Context, e
 	reached := func() {
 		connected.Store(true)
 		cs.set(u.Host, contact{reached: true})
-		if notify, ok := ctx.Value(reachedKey{}).(func()); ok && doubted.Load() {
+		if notify, ok := ctx.Value(reachedKey{}).(func()); ok && reported.Load() {
 			notify()
 		}
 	}

@@ -126,7 +126,7 @@ func (t *Tier) lookup(ctx context.Context, name digest.Digest) (store.Object, er
 	if err := t.checkPaused(); err != nil {
 		return nil, err
 	}
-	obj, err := t.keeper.Open(ctx, name)
+	obj, err := t.bucket.Open(ctx, name)
 	k = known{object: obj, served: k.served, expires: time.Now().Add(presentTTL)}
 	switch {
 	case errors.Is(err, store.ErrNotFound):

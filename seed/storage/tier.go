@@ -40,7 +40,7 @@ type Tier struct {
 	// WritePrivate lets private blobs into the bucket. Set it before the first call of a method.
 	WritePrivate bool
 
-	keeper store.Keeper
+	bucket store.Keeper
 	local  *store.Store
 	read   health
 	write  health
@@ -78,9 +78,9 @@ type State struct {
 
 // New returns a tier between a bucket and the local store of a seed. Run has to be called to write
 // to the bucket.
-func New(k store.Keeper, local *store.Store) *Tier {
+func New(bucket store.Keeper, local *store.Store) *Tier {
 	return &Tier{
-		keeper: k, local: local, written: make(map[digest.Digest]bool), postponed: make(map[digest.Digest]time.Time),
+		bucket: bucket, local: local, written: make(map[digest.Digest]bool), postponed: make(map[digest.Digest]time.Time),
 		known: lrucache.New[digest.Digest, known](maxKnown),
 	}
 }
@@ -103,7 +103,7 @@ func (t *Tier) State() State {
 // the state afterwards.
 func (t *Tier) Check(ctx context.Context) State {
 	if t.read.paused() <= 0 {
-		_, err := t.keeper.Open(ctx, digest.FromString("meshd doctor"))
+		_, err := t.bucket.Open(ctx, digest.FromString("meshd doctor"))
 		if errors.Is(err, store.ErrNotFound) {
 			t.read.succeeded()
 		} else if err != nil && ctx.Err() == nil {

@@ -125,14 +125,14 @@ var errLocal = errors.New("blob not readable in the local store")
 // has written, which is 0 if another seed wrote the blob meanwhile.
 func (t *Tier) put(ctx context.Context, d digest.Digest) (int64, error) {
 	if t.corrupt(d) {
-		if err := t.keeper.Drop(ctx, d); err != nil {
+		if err := t.bucket.Drop(ctx, d); err != nil {
 			return 0, err
 		}
 		t.mu.Lock()
 		t.known.Remove(d)
 		t.mu.Unlock()
 	}
-	switch o, err := t.keeper.Open(ctx, d); {
+	switch o, err := t.bucket.Open(ctx, d); {
 	case err == nil:
 		return 0, o.Close()
 	case !errors.Is(err, store.ErrNotFound) && !errors.Is(err, store.ErrInvalid): // ErrInvalid is a damaged outline: write it again
@@ -150,7 +150,7 @@ func (t *Tier) put(ctx context.Context, d digest.Digest) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout(o.Size)+4*requestTimeout)
 	defer cancel()
 	src := &localBlob{b: b}
-	if err := t.keeper.Keep(ctx, d, o, src); err != nil {
+	if err := t.bucket.Keep(ctx, d, o, src); err != nil {
 		if src.err != nil {
 			err = errors.Join(errLocal, err)
 		}

@@ -30,9 +30,9 @@ type Dialer func(context.Context, origin.Target) (origin.Carried, error)
 
 // server is a seed's end of the tunnels.
 type server struct {
-	dial  Dialer
-	conns *share.Slots // by host
-	lines lines
+	dial    Dialer
+	conns   *share.Slots // by host
+	carried connSet
 }
 
 // Serve carries the connections of other members. stop closes them, and waits for that.
@@ -95,7 +95,7 @@ func (srv *server) takePlace(ctx context.Context, host peer.ID) (release func(),
 		return release, nil
 	}
 	for {
-		srv.lines.makeRoom(host)
+		srv.carried.makeRoom(host)
 		wait, cancel := context.WithTimeout(ctx, time.Second)
 		release, err = srv.conns.Wait(wait, string(host))
 		cancel()
@@ -109,17 +109,17 @@ func (srv *server) takePlace(ctx context.Context, host peer.ID) (release func(),
 func (srv *server) carry(ctx context.Context, s network.Stream, c net.Conn) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	l := srv.lines.add(s.Conn().RemotePeer(), end)
-	defer srv.lines.remove(l)
+	tracked := srv.carried.add(s.Conn().RemotePeer(), end)
+	defer srv.carried.remove(tracked)
 	var both sync.WaitGroup
 	pass := func(to io.Writer, from io.Reader) {
 		defer end()
-		_, _ = io.Copy(noting{to, l}, from)
+		_, _ = io.Copy(noting{to, tracked}, from)
 	}
 	both.Go(func() { pass(c, s) })
 	both.Go(func() { pass(s, c) })
 	for left := idleTime; left > 0 && sleep.For(ctx, left); {
-		left = idleTime - l.idle()
+		left = idleTime - tracked.idle()
 	}
 	_ = c.Close()
 	_ = s.Close() // not Reset: the host still gets what has been written

@@ -88,7 +88,7 @@ func TestFullSeedClosesOnlyTheIdlestConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		srv := &server{conns: share.New(maxConns, maxHostConns)}
 		var closed []int
-		open := func(i int) (*line, error) {
+		open := func(i int) (*trackedConn, error) {
 			host := peer.ID(strconv.Itoa(i / maxHostConns))
 			ctx, cancel := context.WithTimeout(t.Context(), openTimeout)
 			defer cancel()
@@ -96,7 +96,7 @@ func TestFullSeedClosesOnlyTheIdlestConnection(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
-			return srv.lines.add(host, func() { closed = append(closed, i); release() }), nil
+			return srv.carried.add(host, func() { closed = append(closed, i); release() }), nil
 		}
 		oldest, _ := open(0)
 		for i := 1; i < maxConns; i++ {

@@ -80,8 +80,8 @@ func (d *folder) untouched(f hub.Listed) bool {
 
 // leftovers finds the files that do not belong to the revision with the files all. stale are safe to
 // delete: they came from this repository, the user has not changed them, and they are selected.
-// doubtful are others that a program might load as a part of the model.
-func (d *folder) leftovers(ctx context.Context, all []hub.Listed, selected func(string) bool) (stale, doubtful []string) {
+// suspect are others that a program might load as a part of the model.
+func (d *folder) leftovers(ctx context.Context, all []hub.Listed, selected func(string) bool) (stale, suspect []string) {
 	current := map[string]hub.Listed{}
 	for _, f := range all {
 		current[f.Path] = f
@@ -93,18 +93,18 @@ func (d *folder) leftovers(ctx context.Context, all []hub.Listed, selected func(
 		case r.Repository == d.repository && selected(name) && isAt(ctx, old, d.path(name)):
 			stale = append(stale, name)
 		default:
-			doubtful = append(doubtful, name)
+			suspect = append(suspect, name)
 		}
 	}
 	for _, name := range d.likeWeights(all) {
 		_, listed := current[name]
 		if _, known := d.record[name]; !listed && !known {
-			doubtful = append(doubtful, name)
+			suspect = append(suspect, name)
 		}
 	}
 	slices.Sort(stale)
-	slices.Sort(doubtful)
-	return stale, doubtful
+	slices.Sort(suspect)
+	return stale, suspect
 }
 
 // likeWeights returns the files in the folder that have the directory and the extension of one of

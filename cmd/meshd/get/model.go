@@ -112,7 +112,7 @@ func (m *Model) fill(ctx context.Context, r revision, d *folder, s *stage, waite
 			missing = append(missing, f)
 		}
 	}
-	stale, doubtful := d.leftovers(ctx, r.all, m.Files.Match)
+	stale, suspect := d.leftovers(ctx, r.all, m.Files.Match)
 	tight, err := m.checkRoom(d, s, missing, stale)
 	if err != nil {
 		return err
@@ -135,7 +135,7 @@ func (m *Model) fill(ctx context.Context, r revision, d *folder, s *stage, waite
 		return err
 	}
 	m.noteFiles("deleted files of another revision", stale)
-	m.noteFiles("kept files that are not part of this revision", doubtful)
+	m.noteFiles("kept files that are not part of this revision", suspect)
 	return s.keepOnly(nil)
 }
 

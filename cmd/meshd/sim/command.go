@@ -76,20 +76,20 @@ func find(std cli.Streams, names []string) ([]*netsim.Scenario, error) {
 	return runs, nil
 }
 
-// player runs scenarios one after the other and shows their progress.
-type player struct {
+// runner runs scenarios one after the other and shows their progress.
+type runner struct {
 	bar   *progress
 	total int // number of runs
 	n     int // number of runs that have begun
 }
 
-func newPlayer(std cli.Streams, total int) *player {
-	return &player{bar: newProgress(std.Err), total: total}
+func newRunner(std cli.Streams, total int) *runner {
+	return &runner{bar: newProgress(std.Err), total: total}
 }
 
-// play runs a scenario. Its error names the run. It may return a result together with an error:
+// run runs a scenario. Its error names the run. It may return a result together with an error:
 // what the run had reached when it failed.
-func (p *player) play(ctx context.Context, s *netsim.Scenario, opts netsim.Options) (*netsim.Result, error) {
+func (p *runner) run(ctx context.Context, s *netsim.Scenario, opts netsim.Options) (*netsim.Result, error) {
 	p.n++
 	name := s.Name
 	if opts.System != "" && opts.System != "meshd" {

@@ -30,7 +30,7 @@ func (c *goalsCommand) Run(ctx context.Context, std cli.Streams) error {
 	if c.Baseline {
 		rivals = netsim.Systems[1:]
 	}
-	p := newPlayer(std, len(runs)*(1+len(rivals)))
+	p := newRunner(std, len(runs)*(1+len(rivals)))
 	var rows []netsim.Scored
 	var errs []error
 	missed := 0
@@ -82,8 +82,8 @@ func (c *goalsCommand) runs(std cli.Streams) ([]*netsim.Scenario, error) {
 
 // row runs a scenario with meshd and with the rivals, and returns their results as a row of the
 // table. A rival that does not support the scenario has no result there; that is not an error.
-func (c *goalsCommand) row(ctx context.Context, p *player, s *netsim.Scenario, rivals []string) (netsim.Scored, error) {
-	r, err := p.play(ctx, s, c.options())
+func (c *goalsCommand) row(ctx context.Context, p *runner, s *netsim.Scenario, rivals []string) (netsim.Scored, error) {
+	r, err := p.run(ctx, s, c.options())
 	row := netsim.Scored{Goals: s.Goals, Result: r}
 	for _, system := range rivals {
 		if ctx.Err() != nil {
@@ -91,7 +91,7 @@ func (c *goalsCommand) row(ctx context.Context, p *player, s *netsim.Scenario, r
 		}
 		opts := c.options()
 		opts.System = system
-		rival, _ := p.play(ctx, s, opts)
+		rival, _ := p.run(ctx, s, opts)
 		row.Rivals = append(row.Rivals, rival)
 	}
 	return row, err

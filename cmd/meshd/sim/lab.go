@@ -85,7 +85,7 @@ func (c *labCommand) Run(ctx context.Context, std cli.Streams) error {
 	if c.Rival != "" {
 		return c.contest(ctx, std, runs)
 	}
-	p := newPlayer(std, len(runs)*c.Sims)
+	p := newRunner(std, len(runs)*c.Sims)
 	var pairs []lab.Pair
 	var errs []error
 	for _, s := range runs {
@@ -104,7 +104,7 @@ func (c *labCommand) Run(ctx context.Context, std cli.Streams) error {
 
 // pair runs a scenario in the simulator and in the lab. If it fails, it returns what was complete by
 // then; Measured is nil if nothing was.
-func (c *labCommand) pair(ctx context.Context, p *player, std cli.Streams, s *netsim.Scenario) (lab.Pair, error) {
+func (c *labCommand) pair(ctx context.Context, p *runner, std cli.Streams, s *netsim.Scenario) (lab.Pair, error) {
 	model := *s
 	model.Pull.Manifest = true // the clients of the lab always ask for it
 	simulated, err := c.simulate(ctx, p, &model)
@@ -153,12 +153,12 @@ func (c *labCommand) measure(ctx context.Context, std cli.Streams, s *netsim.Sce
 // simulate runs a scenario with several seeds and returns the run in which the last host took the
 // median time. One seed would not be enough: the node ids, which depend on it, decide which node
 // imports which piece, and in the lab they also differ from run to run.
-func (c *labCommand) simulate(ctx context.Context, p *player, s *netsim.Scenario) (*netsim.Result, error) {
+func (c *labCommand) simulate(ctx context.Context, p *runner, s *netsim.Scenario) (*netsim.Result, error) {
 	var all []*netsim.Result
 	for i := range c.Sims {
 		opts := c.options()
 		opts.Seed = s.Seed + uint64(i)
-		r, err := p.play(ctx, s, opts)
+		r, err := p.run(ctx, s, opts)
 		if err != nil {
 			return nil, err
 		}

@@ -53,11 +53,11 @@ func (c *planCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	player := newPlayer(std, plan.Runs(rollouts))
+	runner := newRunner(std, plan.Runs(rollouts))
 	p, err := plan.Make(ctx, rollouts, func(ctx context.Context, s *netsim.Scenario, o netsim.Options) (*netsim.Result, error) {
 		opts := c.options()
 		opts.System = o.System
-		return player.play(ctx, s, opts)
+		return runner.run(ctx, s, opts)
 	})
 	if bad := new(*netsim.Error); errors.As(err, bad) {
 		return cli.Usagef("%w", err)

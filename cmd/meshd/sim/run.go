@@ -68,7 +68,7 @@ func (c *runCommand) Run(ctx context.Context, std cli.Streams) error {
 
 // runAll runs every scenario with every system and each seed.
 func (c *runCommand) runAll(ctx context.Context, std cli.Streams, runs []*netsim.Scenario, systems []string, opts netsim.Options) error {
-	p := newPlayer(std, len(runs)*len(systems)*c.Seeds)
+	p := newRunner(std, len(runs)*len(systems)*c.Seeds)
 	var groups [][]*netsim.Result // by scenario and system
 	var errs []error
 	for _, s := range runs {
@@ -78,7 +78,7 @@ func (c *runCommand) runAll(ctx context.Context, std cli.Streams, runs []*netsim
 			for i := 0; i < c.Seeds && ctx.Err() == nil; i++ {
 				one := opts
 				one.System, one.Seed = system, cmp.Or(opts.Seed, s.Seed)+uint64(i)
-				r, err := p.play(ctx, s, one)
+				r, err := p.run(ctx, s, one)
 				errs = append(errs, err)
 				if r != nil {
 					results = append(results, r)

@@ -25,8 +25,8 @@ func (c *Config) Doubts() []string {
 				out = append(out, fmt.Sprintf("--%s is %d bytes: give the unit if more is meant, as in 50GiB", flag, n))
 			}
 		case units.Rate:
-			if doubt := DoubtRate("--"+flag, n); doubt != "" {
-				out = append(out, doubt)
+			if warning := DoubtRate("--"+flag, n); warning != "" {
+				out = append(out, warning)
 			}
 		}
 	})

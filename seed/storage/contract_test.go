@@ -39,7 +39,7 @@ func outlineOf(data []byte) store.Outline {
 	return o
 }
 
-// wantBlobs checks that a keeper has the given blobs under their digests, and that it returns the
+// wantBlobs checks that a bucket has the given blobs under their digests, and that it returns the
 // right errors for a blob that it does not have and for invalid names.
 func wantBlobs(t *testing.T, b store.Keeper, blobs ...[]byte) {
 	for _, data := range blobs {
@@ -64,7 +64,7 @@ func wantBlobs(t *testing.T, b store.Keeper, blobs ...[]byte) {
 	}
 }
 
-// wantBlob checks that a keeper has a blob with this content.
+// wantBlob checks that a bucket has a blob with this content.
 func wantBlob(t *testing.T, b store.Keeper, d digest.Digest, data []byte) {
 	t.Helper()
 	o, err := b.Open(t.Context(), d)
@@ -101,7 +101,7 @@ func wantBytes(t *testing.T, o store.Object, data []byte) {
 // A blob is stored completely or not at all, and only under its own name, even if many calls store
 // it at once. What does not match its name is refused. After a Drop an open blob still returns its
 // bytes, or fails.
-func TestKeepers(t *testing.T) {
+func TestBucketContract(t *testing.T) {
 	for name, f := range map[string]func(*testing.T, store.Keeper){
 		"Keep": keepOpens, "KeepRefuses": keepRefuses, "KeepFails": keepFails, "KeepAtOnce": keepAtOnce, "Names": keepNames, "Drop": dropForgets,
 	} {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestDoubts(t *testing.T) {
+func TestSettingsWithoutAUnitGetAWarning(t *testing.T) {
 	c := Default()
 	if got := c.Doubts(); got != nil {
 		t.Errorf("default configuration: %q", got)

@@ -11,37 +11,37 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// minOutdated is how many bytes a lineFile may always grow before it is written whole.
+// minOutdated is how many bytes a journalFile may always grow before it is written whole.
 const minOutdated = 64 << 10
 
 // urgentShare bounds the work for urgent changes: they take one part of the time in so many.
 const urgentShare = 50
 
-// lines is the content of a file in which later lines replace earlier ones.
-type lines interface {
-	// Text returns all lines that count.
+// journal is the content of a file in which later records replace earlier ones.
+type journal interface {
+	// Text returns all records that count.
 	Text() []byte
-	// Changes returns the lines to append to what Text and Changes have returned so far.
+	// Changes returns the records to append to what Text and Changes have returned so far.
 	Changes() []byte
 }
 
-// lineFile appends changes to a file, and writes the file whole when it has doubled. So a change
+// journalFile appends changes to a file, and writes the file whole when it has doubled. So a change
 // costs the same however long the file is.
-type lineFile struct {
+type journalFile struct {
 	path     string
-	content  lines
+	content  journal
 	whole    int // bytes when it was last written whole
 	appended int // bytes since then
 	unsynced bool
-	stale    bool // it may lack changes, or end in the middle of a line
+	stale    bool // it may lack changes, or end in the middle of a record
 }
 
-// saveLines keeps a file up to date until ctx is done. It leaves a file without outdated lines. A
+// saveJournal keeps a file up to date until ctx is done. It leaves a file without outdated records. A
 // failed write is logged and made up for after the next interval. When urgent gets a value, the
 // changes are written at once, so that they outlast the process, and synced after the interval.
-func saveLines(ctx context.Context, path string, interval time.Duration, content lines, urgent <-chan struct{}) error {
+func saveJournal(ctx context.Context, path string, interval time.Duration, content journal, urgent <-chan struct{}) error {
 	text := content.Text()
-	f := lineFile{path: path, content: content, whole: len(text)}
+	f := journalFile{path: path, content: content, whole: len(text)}
 	if old, _ := os.ReadFile(path); !bytes.Equal(old, text) {
 		f.rewrite()
 	}
@@ -65,7 +65,7 @@ func saveLines(ctx context.Context, path string, interval time.Duration, content
 	return nil
 }
 
-func (f *lineFile) update(sync bool) {
+func (f *journalFile) update(sync bool) {
 	changes := f.content.Changes()
 	if len(changes) == 0 && !f.stale && !f.unsynced {
 		return
@@ -76,7 +76,7 @@ func (f *lineFile) update(sync bool) {
 	}
 }
 
-func (f *lineFile) rewrite() {
+func (f *journalFile) rewrite() {
 	text := f.content.Text()
 	err := atomicfile.Write(f.path, text, 0o600)
 	if err != nil {

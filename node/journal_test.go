@@ -20,7 +20,7 @@ import (
 
 // However many tags a file has, a change writes about two lines: its own, and its share of writing
 // the file whole. The file always reads as the current tags, also after it was deleted.
-func TestLineFileWritesLittleForAChange(t *testing.T) {
+func TestJournalFileWritesLittleForAChange(t *testing.T) {
 	const count, rounds, each = 1000, 30, 100
 	var all []names.Record
 	next := func(n int) {
@@ -38,7 +38,7 @@ func TestLineFileWritesLittleForAChange(t *testing.T) {
 		return saved.Records
 	}
 	file, _, _ := tags.ReadFile(strings.NewReader(""), make([]byte, 32), func() names.Saved { return names.Saved{Records: current()} })
-	f := lineFile{path: filepath.Join(t.TempDir(), TagsFile), content: file}
+	f := journalFile{path: filepath.Join(t.TempDir(), TagsFile), content: file}
 	f.rewrite()
 	whole, rewrites := f.whole, 0
 	for i := range rounds {
