@@ -9,9 +9,9 @@ import (
 	"github.com/meshd-project/meshd/internal/lrucache"
 )
 
-// Some registries admit only programs that they know. So they see the User-Agent of a client, not
-// that of meshd. A request that no client waits for has that of a client that the registry has
-// admitted before.
+// Some registries admit only programs that they know. So requests carry the User-Agent of a
+// client, not that of meshd. A request that no client waits for carries the User-Agent of a client
+// that the registry has admitted before.
 
 const (
 	maxAgents = 1024 // registries

@@ -22,9 +22,11 @@ type answer struct {
 	redirected bool                    // a redirect led to another host, which sent this answer
 	fromHarbor bool                    // see oci.Response
 	hadToken   bool                    // the request had a token from the registry's token server
-	tokenDate  time.Time               // see Decision
-	mirror     *mirror                 // that the request went to; nil for the registry
-	dropLink   func()                  // set if the answer came by a kept link, so that the registry was not asked
+	tokenDate  time.Time               // when the cached token was requested; see Decision
+	mirror     *mirror                 // the mirror that responded; nil for the registry
+	// dropLink forgets the cached storage link (links.go). It is set only if the response came
+	// from such a link, so that the registry was not asked.
+	dropLink func()
 }
 
 // getKey is the same for GETs of a blob that would get the same answer. It is zero for other requests.
@@ -62,8 +64,8 @@ func (c *Client) attempt(ctx context.Context, q *query) (*answer, error) {
 	return a, nil
 }
 
-// awaitAnswer sends q, and again every resendTime while somebody waits, in case a request was lost. The
-// first answer counts.
+// awaitAnswer sends q, and sends it again every resendTime while a caller waits, in case a request
+// was lost. It returns the first response.
 func (c *Client) awaitAnswer(ctx context.Context, q *query, key getKey) (*answer, error) {
 	first, cancelFirst := c.begin(ctx, q)
 	again, cancelAgain := (<-chan result)(nil), func() {}

@@ -9,11 +9,11 @@ import (
 )
 
 // sendToHop sends q to one host. If the host asks for credentials, sendToHop repeats q with a
-// token or with the client's login. The registry itself gets the login only if no token is to be
-// had, because ghcr.io refuses requests that have a login.
+// token or with the client's login. The registry itself gets the login only if no token is
+// available, because ghcr.io refuses requests that have a login.
 //
-// A 401 to a cached token ends only that token, whatever its challenge says. The registry may have
-// a new signing key, or the account may have got new rights.
+// A 401 to a cached token invalidates only that token, whatever the challenge says. The registry
+// may have a new signing key, or the account may have got new rights.
 func (c *Client) sendToHop(ctx context.Context, q *query, h hop) (*answer, error) {
 	if q.tokenRequest || !h.cred.exchangeable() {
 		return c.roundTrip(ctx, q, h, h.cred.header)
@@ -70,13 +70,14 @@ func refusesAnonymous(status int) bool {
 	return false
 }
 
-// sendLoginAfter sends q with the client's login, because the registry has refused it without. The
-// caller never sees that refusal, so the watcher gets it.
+// sendLoginAfter sends q with the client's login, after the registry has refused q without it. The
+// caller never sees that refusal, so sendLoginAfter reports it to the watcher.
 func (c *Client) sendLoginAfter(ctx context.Context, q *query, h hop, refusal *Error) (*answer, error) {
 	a, err := c.sendLogin(ctx, q, h)
 	plainGet := q.method == http.MethodGet && q.header.Get("Range") == ""
 	loginHelps := err == nil && a.StatusCode != refusal.Status
-	// Otherwise the registry may only refuse this kind of request (plainget.go).
+	// Report only a refusal that is about access. In the other cases, the registry may just not
+	// support this kind of request (plainget.go).
 	if plainGet || loginHelps || refusal.Status == http.StatusUnauthorized {
 		c.reportRefusal(ctx, q, credential{}, refusal)
 	}
@@ -101,7 +102,7 @@ func (c *Client) answerChallenge(ctx context.Context, q *query, h hop, a *answer
 	}
 	refusal := answerError(q, a)
 	tokenCtx, mayLogIn := ctx, h.cred.basic && asksForLogin(refusal.Challenge)
-	if mayLogIn { // leave time for that
+	if mayLogIn { // leave time to send the login
 		var cancel context.CancelFunc
 		tokenCtx, cancel = context.WithTimeout(ctx, headerTimeout/failoverShare)
 		defer cancel()
@@ -140,9 +141,9 @@ func (c *Client) answerChallenge(ctx context.Context, q *query, h hop, a *answer
 }
 
 // mayBeBadLuck reports whether to try one more token after the registry has refused a renewed one.
-// The token server may have lost its database for a moment, or may have locked the user. In the second
-// case this waits for the end of the lock. A slow response is how Harbor refuses a wrong password, so
-// no further token follows it.
+// The token server may have lost its database for a moment, or may have locked the user. In the
+// second case, mayBeBadLuck waits for the end of the lock. It returns false if the token came
+// slowly, because that is how Harbor responds to a wrong password.
 func (c *Client) mayBeBadLuck(ctx context.Context, q *query, h hop, renewed token, a *answer) bool {
 	if a.verdict() != oci.Refused || renewed.received.Sub(renewed.requested) >= harborLock {
 		return false

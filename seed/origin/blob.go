@@ -23,8 +23,9 @@ type BlobRequest struct {
 
 	// Authorization is the client's own header; empty is anonymous.
 	Authorization string
-	// Patience is how long to wait for the first byte while the registry answers at /v2/; 0: no limit. The
-	// request then goes on for a while, and the next one like it gets the answer.
+	// Patience is how long to wait for the first byte while the registry responds at /v2/. 0 means
+	// no limit. After this timeout the request goes on for a while, and the next equal request
+	// gets its response.
 	Patience time.Duration
 	// Final404 and Final429 are as in Request.
 	Final404, Final429 bool
@@ -32,7 +33,8 @@ type BlobRequest struct {
 	// reached or does not send the blob, and then the last one first. It is for a blob that a mirror
 	// may have sent damaged.
 	RegistryFirst bool
-	// OrWhole takes the whole blob if a registry sends it in place of a later part.
+	// OrWhole makes Blob return the whole blob, not ErrNoRange, if the registry ignores a range
+	// that begins after byte 0.
 	OrWhole bool
 	// Sparse means that the caller has no use for the rest of the blob. If a mirror ignores the
 	// range, the registry is asked for it. The mirror's response counts only if that fails.
@@ -89,8 +91,9 @@ func (c *Client) openRange(ctx context.Context, q *query, r BlobRequest) (*Body,
 	if r.Probe && isRegistryRefusal(err) {
 		return nil, err
 	}
-	// A 416 is right for a range that begins after the end. Some registries also send it for one
-	// that ends there, instead of cutting it (RFC 9110, 14.1.2).
+	// A 416 is correct for a range that begins after the end of the blob. Some registries also
+	// send it for a range that only ends after the end, which they should cut instead (RFC 9110,
+	// 14.1.2).
 	pastEnd := unsatisfiable(err)
 	if err == nil || errors.Is(err, ErrNoRange) || errors.Is(err, errNotTheBlob) || errors.Is(err, oci.ErrThrottled) || pastEnd && (r.Offset > 0 || r.Length == 1) || !plainGetMayHelp(ctx, err) {
 		return b, err

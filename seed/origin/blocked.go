@@ -13,14 +13,15 @@ import (
 
 const (
 	// recheckTimeout replaces connectPatience in NeedsProxy for recheckTTL after a failure, so
-	// that a pull loses that time only once. The dial goes on, and its success counts for the next
-	// request.
+	// that a pull waits for connectPatience only once. The dial goes on after the timeout, and its
+	// success counts for the next request.
 	recheckTimeout = 50 * time.Millisecond
 	recheckTTL     = time.Minute
 )
 
-// NeedsProxy reports whether only the client of ctx seems to reach a registry: it has a proxy that
-// this node lacks, and this node has never had a connection and gets none now, not even by a seed.
+// NeedsProxy reports whether this node seems to need the client's proxy to reach a registry. That
+// is so if the client of ctx has a proxy that this node lacks, and this node has never had a
+// connection to the registry and gets none now, not even through a seed.
 func (c *Client) NeedsProxy(ctx context.Context, registry string) bool {
 	ep, err := c.endpoint(registry)
 	if err != nil || c.cfg.ClientHasProxy == nil {
@@ -69,13 +70,13 @@ func (c *Client) hasOtherSources(ep *endpoint) bool {
 	return len(ep.addresses) > 1 || len(c.HostMirrorsOf(ep.name)) > 0
 }
 
-// firstDials follows the dials to each host until one has succeeded.
+// firstDials tracks the dials to each host until one has succeeded.
 type firstDials struct {
 	mu    sync.Mutex // held while an entry changes
 	known *lru.Cache[string, dialSeries]
 }
 
-// dialSeries are dials that follow each other within dialTimeout.
+// dialSeries describes a series of dials, each of which came within dialTimeout of the one before.
 type dialSeries struct {
 	first, last time.Time
 	succeeded   bool      // in this series or an earlier one
@@ -116,7 +117,7 @@ func (fd *firstDials) watch(ctx context.Context, host string) context.Context {
 	})
 }
 
-// noteError takes the error of a request. A name without an address counts as a failed dial.
+// noteError records the error of a request. A failed DNS look-up counts as a failed dial.
 func (fd *firstDials) noteError(host string, err error) {
 	var lookup *net.DNSError
 	if errors.As(err, &lookup) {

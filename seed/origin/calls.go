@@ -8,23 +8,27 @@ import (
 )
 
 const (
-	slowTime = 4 * time.Second // how long a call has to run to go on without a caller
-	lateTTL  = time.Minute     // how long it goes on
-	maxLate  = 16              // how many GETs of one registry do at once
+	slowTime = 4 * time.Second // a call that has run this long outlives its last caller
+	lateTTL  = time.Minute     // by how long it outlives the caller
+	maxLate  = 16              // the most GETs of one registry that run without a caller
 )
 
 // Calls is a table of running calls. Callers with the same key share a call. A slow call goes on for a
 // minute after its last caller has left, so that the next one gets the result. It is safe for
 // concurrent use.
 type Calls[K comparable, V any] struct {
-	slow   time.Duration   // a call that has run for less ends with its last caller
-	single bool            // each result is for one caller, and calls with the zero key end with theirs
-	origin func(K) string  // with single: the registry of a key
+	slow time.Duration // a call that has run for less ends with its last caller
+	// single means that each result goes to one caller only. A call with the zero key then ends
+	// when its caller leaves.
+	single bool
+	origin func(K) string  // returns the registry of a key; only if single is set
 	life   context.Context // ends with Close
 	end    context.CancelFunc
 
-	mu      sync.Mutex     // guards what follows, and callers and expiry of each call
-	open    map[K]*call[V] // that the next caller joins; if single is set, those without a caller
+	mu sync.Mutex // guards what follows, and callers and expiry of each call
+	// open has the calls that the next caller may join. If single is set, it has only calls
+	// without a caller.
+	open    map[K]*call[V]
 	running sync.WaitGroup
 }
 
@@ -46,8 +50,9 @@ func NewCalls[K comparable, V any]() *Calls[K, V] {
 	return t
 }
 
-// Do joins the running call with this key, or else starts one that calls fn, and returns its result.
-// joined says which. When ctx ends, only this caller leaves. fn gets a context with the values of ctx.
+// Do joins the running call with this key, or else starts a call of fn, and returns the result.
+// joined reports whether the call was already running. When ctx ends, only this caller leaves. fn
+// gets a context with the values of ctx.
 func (t *Calls[K, V]) Do(ctx context.Context, key K, fn func(context.Context) (V, error)) (value V, joined bool, err error) {
 	c, joined := t.join(ctx, key, fn)
 	if c == nil {
@@ -55,7 +60,7 @@ func (t *Calls[K, V]) Do(ctx context.Context, key K, fn func(context.Context) (V
 	}
 	select {
 	case <-c.done:
-		if joined && isForClient(ctx) && errors.Is(c.err, ErrHeldBack) { // the call was the node's own
+		if joined && isForClient(ctx) && errors.Is(c.err, ErrHeldBack) { // the pause of the node's own login does not apply to a client
 			return t.Do(ctx, key, fn)
 		}
 		return c.value, joined, c.err

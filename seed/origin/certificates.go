@@ -12,7 +12,7 @@ import (
 	"github.com/meshd-project/meshd/internal/textfile"
 )
 
-// connections are how a registry, and the hosts that it refers to, are connected to with the
+// connections has the transports for a registry and for the hosts that it refers to. They use the
 // certificates that Registry names.
 type connections struct {
 	all      *transports
@@ -46,8 +46,9 @@ func (r Registry) files() []string {
 	return out
 }
 
-// connector returns a function that reads the files and makes new connections. It closes the idle
-// ones that it made before. Requests in progress go on. The CAs of host replace those of r.
+// connector returns a function that reads the certificate files and makes new transports. That
+// function closes the idle connections of the transports that it made before. Requests in progress
+// go on. The CAs of host replace those of r.
 func (r Registry) connector(dial dialer, host hostmirrors.Access) func() (connections, error) {
 	var before connections
 	return func() (connections, error) {

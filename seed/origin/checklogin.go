@@ -8,15 +8,16 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// maxChecked is for how many credentials of clients CheckLogin remembers refusals.
+// maxChecked is the number of client credentials for which CheckLogin remembers refusals.
 const maxChecked = 64
 
-// checkedKey has the *lockout in the context of CheckLogin.
+// checkedKey is the context key under which CheckLogin passes its *lockout.
 type checkedKey struct{}
 
-// CheckLogin finds out whether a registry takes credentials, by asking for an image that does not
-// exist. They need not be the operator's, but are held back like those. During a pause the result
-// is the last one. With LoginUnknown, the error is that of the request.
+// CheckLogin finds out whether a registry accepts credentials, by asking for an image that does
+// not exist. The credentials need not be the operator's, but refusals pause them in the same way.
+// During a pause, CheckLogin returns the last result. With LoginUnknown, the error is that of the
+// request.
 func (c *Client) CheckLogin(ctx context.Context, missing Request) (LoginResult, error) {
 	ep, err := c.endpoint(missing.Registry)
 	if err != nil {
@@ -43,8 +44,8 @@ func (c *Client) CheckLogin(ctx context.Context, missing Request) (LoginResult, 
 	return LoginUnknown, err
 }
 
-// lockoutToCheck returns the lockout of the operator's credentials, or else one that holds back
-// nothing but checks.
+// lockoutToCheck returns the operator's lockout if header has the operator's credentials. For
+// other credentials, it returns a lockout that pauses only calls of CheckLogin.
 func (c *Client) lockoutToCheck(registry, header string) *lockout {
 	if l := c.lockoutOf(registry, header); l != nil {
 		return l

@@ -17,7 +17,7 @@ import (
 
 var log = logging.Logger("meshd/origin")
 
-// maxRegistries is for how many registries a client remembers how they behave.
+// maxRegistries is the number of registries whose behaviour a client remembers.
 const maxRegistries = 4096
 
 // Client reads from registries and passes pushes on to them. It is safe for concurrent use; see
@@ -45,7 +45,7 @@ type Client struct {
 
 	// sentWhole says when a mirror last ignored a sparse range, by the URL of the blob.
 	sentWhole *lru.Cache[string, time.Time]
-	// failedSparse says when a registry was last too late with such a range.
+	// failedSparse says when a registry last timed out on a sparse range, by the registry's name.
 	failedSparse *lru.Cache[string, time.Time]
 }
 

@@ -8,12 +8,12 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// Decision goes with the request of a caller that remembers what the registry allows and refuses.
+// Decision is attached to a request by a caller that caches what the registry allows and refuses.
 //
 // Many registries decide about a client's rights when they issue a token, and accept that token for
 // up to half an hour. So a permission is no newer than the token that got it.
 type Decision struct {
-	// TokenSince keeps the request from using a token that was requested earlier.
+	// TokenSince prevents the request from using a token that was requested before this time.
 	TokenSince time.Time
 	// TokenDate is set if the request succeeds with a cached token. It says when that token was
 	// requested. Otherwise it is zero: the registry has decided just now.
@@ -46,11 +46,11 @@ const (
 	OfPassword // only the registry and the Authorization are set
 )
 
-// WatchRefusals has watch called with each refusal that no caller with a Decision gets to see. The
-// refused request returns after watch does. A later call replaces the watcher.
+// WatchRefusals registers watch, which is called for each refusal that no caller with a Decision
+// sees. The refused request returns after watch does. A later call replaces the watcher.
 func (c *Client) WatchRefusals(watch func(context.Context, Refusal)) { c.watcher.Store(&watch) }
 
-// conclude tells the result of q to the caller's Decision, or to the watcher if that is nil.
+// conclude reports the result of q to the caller's Decision, or to the watcher if d is nil.
 func (c *Client) conclude(ctx context.Context, q *query, d *Decision, a *answer, err error) {
 	switch {
 	case d == nil:

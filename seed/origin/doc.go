@@ -16,7 +16,7 @@
 //	          followRedirects     redirect.go: check redirects, drop credentials at other hosts
 //	            sendToLink        links.go: a range goes straight to where the last one was redirected
 //	            sendToHop         authorize.go: if a token is needed, get it (token.go) and repeat
-//	              roundTrip       ownlogin.go: hold back the operator's credentials while they are
+//	              roundTrip       ownlogin.go: pause the operator's credentials while they are
 //	                              refused here (lockout.go, passwordtest.go) or on other nodes
 //	                              (loginturn.go)
 //	                sendOnce      attempt.go: one HTTP request, perhaps through a proxy (way.go)
@@ -37,10 +37,11 @@
 //
 // # Slow registries
 //
-// A registry may need minutes for the first byte, for example if it has to get an image from another
-// registry first. So a request waits as long as the registry answers at /v2/, and as its caller does. A GET
-// of a blob goes on for a minute without a caller, and the next GET for the same thing gets its answer.
-// [Calls] is the table of such requests; packages that share questions among clients have their own.
+// A registry may need minutes for the first byte, for example if it has to get an image from
+// another registry first. So a request waits as long as its caller does, provided that the
+// registry responds at /v2/. A GET of a blob goes on for a minute after its caller has left, and
+// the next GET for the same thing gets its response. [Calls] is the table of such requests.
+// Packages that share one request among several clients have a table of their own.
 //
 // # Authentication
 //
@@ -55,46 +56,49 @@
 // one. The error of a refused request has the registry's own challenge (Error.Challenge), to be
 // passed on to the client.
 //
-// A caller that remembers permissions sends a [Decision], which limits the age of the token and
-// returns its date. Refusals of other requests go to [Client.WatchRefusals] (decision.go).
+// A caller that caches permissions sends a [Decision] with its request. The Decision limits the
+// age of the token, and reports when the token was requested. Refusals of other requests go to
+// [Client.WatchRefusals] (decision.go).
 //
-// oci.Response.Verdict says what a response means. If that is an outage although the status is 401
-// or 404, as at Harbor, the Error has no status.
+// oci.Response.Verdict says what a response means. Harbor may respond with 401 or 404 during an
+// outage. The Error for such a response has no status.
 //
 // # The host's settings
 //
 // Each request looks up how the host's runtimes connect to its registry (hostaccess.go). Their
-// certificates apply unless Config.Registries names others. If they count a registry as insecure
-// and it is not configured, a probe finds the safest protocol that works (insecure.go). A
-// runtime's requests use it only if that runtime would. These settings allow no other kinds of
-// addresses, and do not make a registry Listed.
+// certificates apply unless Config.Registries names others. If the runtimes count a registry as
+// insecure and it is not configured, a probe finds the safest protocol that works (insecure.go). A
+// request for a runtime uses that protocol only if the runtime itself would. These settings allow
+// no other kinds of addresses, and do not make a registry Listed.
 //
 // # Sources
 //
-// A registry may have mirrors and several addresses. One without such settings has the mirrors of the
-// host's runtimes (hostmirrors.go). Those name tags and list referrers only for their own runtime
-// (Request.Runtime).
+// A registry may have mirrors and several addresses. A registry without such settings uses the
+// mirrors of the host's runtimes (hostmirrors.go). A runtime's mirrors resolve tags and list
+// referrers only for that runtime (Request.Runtime).
 //
 // A request that can be repeated goes to the mirrors first, without credentials, and then to the
 // registry. The next source is asked when the one before has failed, or has used up its head start. The
 // earlier request goes on, because a cache may have to fetch the content first. The first response
 // that delivers wins, and if none does, the error is the registry's.
 //
-// For content with a digest, the head start is 2 s. Sources may differ about a tag or a list, so for
-// those a mirror keeps its place and has 28 s, unless it is down.
+// For content with a digest, the head start is 2 s. Sources may disagree about a tag or a list. So
+// for those, a mirror keeps its place in the order and has a head start of 28 s, unless it is
+// down.
 //
-// A mirror also fails if its response does not fit the request, or if its manifest has the wrong digest
-// (mirrorcheck.go). A body has one source. If a mirror stalls or drips in the middle of a body while
-// another source has the content, Read fails, and the caller asks again. For half a minute after a
-// mirror was too slow or broke off, it is asked for content after the registry. If a mirror ignores
-// a range and the caller needs no more of the blob, the registry is asked for it (sparse.go).
+// A mirror also fails if its response does not fit the request, or if its manifest has the wrong
+// digest (mirrorcheck.go). Each body comes from one source. If a mirror stalls or becomes very
+// slow in the middle of a body while another source has the content, Read fails, and the caller
+// asks again. A mirror that was too slow or broke off is asked for content after the registry for
+// half a minute. If a mirror ignores a range and the caller needs no more of the blob, the
+// registry is asked for the range (sparse.go).
 //
-// The registry's own addresses are tried in turn. A refusal by one of them is final. An address that did
-// not respond, or responded with 5xx, is tried last for half a minute. [WhenUnreached] tells a caller
-// early that the last address is silent and no mirror may deliver. If the name server is slow, a
-// connection goes to the IP address of the one before, and if one IP address is slow, the others
-// are tried too (addressbook.go). [Client.BlockedFor] and [Client.NeedsProxy] report a registry
-// that has never given a connection (blocked.go).
+// The registry's own addresses are tried in turn. A refusal by one of them is final. An address
+// that did not respond, or responded with 5xx, is tried last for half a minute. [WhenUnreached]
+// tells a caller early that the last address is silent and no mirror may deliver. If the name
+// server is slow, a dial uses the IP address of the previous connection. If one IP address is
+// slow, the others are tried too (addressbook.go). [Client.BlockedFor] and [Client.NeedsProxy]
+// report a registry to which this node has never had a connection (blocked.go).
 //
 // # Through a seed
 //

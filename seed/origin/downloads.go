@@ -8,8 +8,9 @@ import (
 )
 
 // downloads counts the GETs of blobs that are under way, from the request to the end of the body.
-// Some registries take only a few at a time and answer further ones with 429 or 503. Such a request
-// waits here for the place of another one. It is safe for concurrent use.
+// Some registries take only a few at a time and answer further ones with 429 or 503. A refused
+// request waits here until another download ends and frees its place. It is safe for concurrent
+// use.
 type downloads struct {
 	mu     sync.Mutex
 	queues map[limitKey]*downloadQueue // those with a running or waiting download
@@ -20,8 +21,8 @@ type downloadQueue struct {
 	waiting []chan bool // the oldest first; each is told once whether it has got a place
 }
 
-// begin counts a download until end is called. refused says that the registry was too busy, so
-// the download had no place to free. Only the first call of end counts.
+// begin counts a download until end is called. refused means that the registry was too busy for
+// the download, so that its end frees no place. Only the first call of end counts.
 func (d *downloads) begin(key limitKey) (end func(refused bool)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,7 +85,7 @@ func (d *downloads) awaitPlace(ctx context.Context, key limitKey, most time.Dura
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(turn) > 0 { // a place that is not used would not pass to the next in line
+	if len(turn) > 0 { // a place came just now, and would be lost unless this request uses it
 		return <-turn
 	}
 	q.waiting = slices.DeleteFunc(q.waiting, func(other chan bool) bool { return other == turn })

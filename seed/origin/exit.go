@@ -84,8 +84,9 @@ func (e *Exit) Dial(ctx context.Context, to Target) (Carried, error) {
 	return Carried{Conn: c, Private: w.kind != public}, nil
 }
 
-// admit returns whose settings apply to a host, and which kinds of addresses it may have. referrer is
-// the registry that is said to have named the host, or nil.
+// admit decides whether the seed may connect to the host of u. It returns the endpoint whose
+// settings apply, and the kinds of addresses that the host may have. referrer is the registry
+// that, according to the peer, has referred to the host. It may be nil.
 func (e *Exit) admit(ctx context.Context, u *url.URL, referrer *exitRegistry) (*endpoint, addressKinds, error) {
 	switch r := e.registries[hostPort(u)]; {
 	case r != nil:
@@ -127,7 +128,8 @@ func (r *exitRegistry) findTokenServer(ctx context.Context, c *Client) (string, 
 	return r.tokenServer, r.kind, nil
 }
 
-// tokenServerOf returns the HOST:PORT at which fetchToken tries TLS after a challenge, or "".
+// tokenServerOf returns the HOST:PORT of the token server in a challenge, as fetchToken would dial
+// it with TLS. It returns "" if the challenge names none.
 func tokenServerOf(h http.Header) string {
 	challenge, _ := bearerChallenge(h.Values("WWW-Authenticate"))
 	u, err := url.Parse(challenge["realm"])

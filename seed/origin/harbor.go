@@ -14,8 +14,9 @@ import (
 )
 
 // Harbor's retention rules can delete the images that nobody has pulled lately. Harbor counts only
-// a GET of a manifest that ends with 200: no HEAD, and no 304. The mesh needs no such request for
-// an image that it has, so each node sends one on each day on which its clients pull the image.
+// a GET of a manifest that ends with 200, not a HEAD or a 304. The mesh needs no such request for
+// an image that it has. So each node sends one extra GET on each day on which its clients pull the
+// image.
 
 const maxCountedPulls = 1 << 14
 
@@ -42,7 +43,8 @@ func pullToday(registry, repository string, manifest digest.Digest) dailyPull {
 	return dailyPull{registry, repository, manifest, time.Now().UTC().Format(time.DateOnly)}
 }
 
-// recognize takes the header of a registry's response. Harbor's challenges have fixed names.
+// recognize finds out from the header of a response whether the registry is Harbor. Harbor's
+// challenges have fixed names.
 func (h harborPulls) recognize(registry string, header http.Header) {
 	challenges := header.Values("WWW-Authenticate")
 	bearer, _ := bearerChallenge(challenges)
@@ -58,7 +60,7 @@ func (h harborPulls) isKnownHarbor(registry string) bool {
 	return harbor
 }
 
-// note takes a registry's response to q, which may have counted as a pull.
+// note inspects a registry's response to q, and records it if Harbor has counted it as a pull.
 func (h harborPulls) note(q *query, resp *http.Response) {
 	h.recognize(q.ep.name, resp.Header)
 	if !h.isKnownHarbor(q.ep.name) || resp.StatusCode != http.StatusOK {
@@ -102,8 +104,8 @@ func (c *Client) NotePull(ref oci.Ref, d digest.Digest, manifest []byte) (report
 	return !c.pulls.counted.Contains(pullToday(registry, ref.Repository, d))
 }
 
-// ReportPull repeats r, a client's GET of the manifest d, if its registry is Harbor. It makes one
-// attempt, and a 429 holds up no other request.
+// ReportPull makes Harbor count a pull by repeating r, a client's GET of the manifest d. It does
+// nothing for other registries. It makes one attempt, and a 429 to it delays no other request.
 func (c *Client) ReportPull(ctx context.Context, r Request, d digest.Digest) error {
 	q, err := c.requestQuery(r)
 	if err != nil {
@@ -128,8 +130,8 @@ func (c *Client) ReportPull(ctx context.Context, r Request, d digest.Digest) err
 	return nil
 }
 
-// isHarbor asks a registry at /v2/ once if it has never responded, because other nodes have
-// resolved all its tags.
+// isHarbor reports whether a registry is Harbor. If other nodes have resolved all tags, the
+// registry has never responded to this node. Then isHarbor asks it once at /v2/.
 func (c *Client) isHarbor(ctx context.Context, ep *endpoint) bool {
 	known, _ := c.pulls.isHarbor.ContainsOrAdd(ep.name, false)
 	if !known && ep.base.Host != dockerHubAPI && !c.hasOtherSources(ep) {

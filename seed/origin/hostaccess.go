@@ -83,7 +83,7 @@ func (c *Client) newHostEndpoint(ep *endpoint, access hostmirrors.Access) (*endp
 	return &out, nil
 }
 
-// connect returns ep with connections that use the certificates of r and of the host.
+// connect returns a copy of ep whose connections use the certificates of r and of the host.
 func (hs *hostEndpoints) connect(ep endpoint, r Registry, access hostmirrors.Access) (*endpoint, error) {
 	made, err := renewed.New(r.connector(hs.dial, access), slices.Concat(r.files(), access.CAs)...)
 	if err != nil {

@@ -29,7 +29,7 @@ type hostMirror struct {
 // HostMirror is the state of one of the host's mirrors.
 type HostMirror struct {
 	URL string
-	Err error // why the last request went past the mirror, unless it only lacked the content
+	Err error // why the last request skipped the mirror; nil if it only lacked the content
 }
 
 // HostMirrors returns the host's mirrors that requests have used.
@@ -43,7 +43,7 @@ func (c *Client) HostMirrors() (out []HostMirror) {
 	return out
 }
 
-// TagMirrors returns the host's mirrors that name the tags of a registry for a runtime.
+// TagMirrors returns the host's mirrors at which a runtime resolves the tags of a registry.
 func (c *Client) TagMirrors(registry string, runtime hostmirrors.Runtime) []hostmirrors.Mirror {
 	ep, err := c.endpoint(registry)
 	if err != nil {
@@ -97,7 +97,8 @@ func (c *Client) HostMirrorsOf(registry string) (out []hostmirrors.Mirror) {
 	return out
 }
 
-// hostMirrorsAt returns none for a registry for which the operator has named addresses or mirrors.
+// hostMirrorsAt returns a runtime's mirrors for the registry of ep. It returns none if the
+// operator has configured addresses or mirrors for that registry.
 func (c *Client) hostMirrorsAt(ep *endpoint, runtime hostmirrors.Runtime) (out []hostmirrors.Mirror) {
 	if c.cfg.HostMirrors == nil || runtime == hostmirrors.NoRuntime || len(ep.addresses) > 1 || *ep.base != *defaultBase(ep.name) {
 		return nil
@@ -111,7 +112,7 @@ func (c *Client) hostMirrorsAt(ep *endpoint, runtime hostmirrors.Runtime) (out [
 				break // the registry itself, which gets the client's login
 			}
 			if name != ep.name && m.Server && m.Default && name == oci.DockerHub {
-				break // unlike a company's registry, it is never a cache for others
+				break // Docker Hub is never a cache for other registries, unlike a company's registry
 			}
 		}
 		out = append(out, m)

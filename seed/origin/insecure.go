@@ -17,8 +17,8 @@ const (
 	// tlsHeadStart is how long the port for TLS may be silent before plain HTTP is tried too. It
 	// allows for one lost packet.
 	tlsHeadStart = 1300 * time.Millisecond
-	// tlsRecheck is how long that port may be silent again after plain HTTP has worked. Both times
-	// together end before connectPatience.
+	// tlsRecheck is how long a second TLS probe may be silent after plain HTTP has worked. The sum
+	// of tlsHeadStart and tlsRecheck is less than connectPatience.
 	tlsRecheck = 300 * time.Millisecond
 	// plainTTL is how long plain HTTP is used before TLS is tried again.
 	plainTTL = time.Minute
@@ -35,7 +35,7 @@ const (
 )
 
 // insecureRegistry is a registry for which the host's runtimes accept any certificate, or no TLS.
-// Requests use the safest protocol that works at /v2/. A valid certificate is worth finding,
+// Requests use the safest protocol that works at /v2/. The probe prefers a valid certificate,
 // because only then may a seed carry the connection. For the rest of the package, and for its
 // callers, the registry is at https://NAME. It is safe for concurrent use.
 type insecureRegistry struct {
@@ -53,7 +53,7 @@ type foundProtocol struct {
 	at       time.Time
 }
 
-// wayTo is endpoint.wayTo for this registry and the hosts that it refers to.
+// wayTo does the work of endpoint.wayTo for this registry and the hosts that it refers to.
 func (r *insecureRegistry) wayTo(ctx context.Context, u *url.URL, allowed addressKinds, blob bool) (way, error) {
 	p := r.protocol(ctx)
 	if !r.clientAccepts(ctx, p) {
@@ -178,8 +178,8 @@ func isUntrusted(err error) bool {
 	return errors.As(err, &untrusted)
 }
 
-// ping returns nil if the registry responds at /v2/ by a protocol, and ErrInvalid if another
-// service does. It sends no credentials.
+// ping requests /v2/ with the protocol p, without credentials. It returns nil if the registry
+// responds, and ErrInvalid if another service does.
 func (r *insecureRegistry) ping(ctx context.Context, p protocol) error {
 	ep := r.endpoint(p)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, ep.base.String()+"/", nil)

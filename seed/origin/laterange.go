@@ -10,12 +10,13 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// A request for a range may wait because the registry is slow, or because it never answers ranges. A
-// plain GET beside it tells which, before CRI-O cancels the pull after 10 s.
+// A request for a range may wait because the registry is slow, or because the registry never
+// responds to ranges. A plain GET in parallel shows which it is, before CRI-O cancels the pull
+// after 10 s.
 const (
-	rangeWait     = 3 * time.Second  // after this the plain GET is sent
-	longRangeWait = 30 * time.Second // the same if ranges have worked: this blob may be stored elsewhere
-	rangeGrace    = 3 * time.Second  // the range may be answered so much later than the plain GET
+	rangeWait     = 3 * time.Second  // the wait before the plain GET is sent
+	longRangeWait = 30 * time.Second // the wait if ranges have worked lately; this blob may be stored elsewhere
+	rangeGrace    = 3 * time.Second  // the further wait for the range after the plain GET has a response
 )
 
 var errRangeIgnored = fmt.Errorf("%w: only a request without a range is answered", ErrTimeout)
@@ -23,8 +24,8 @@ var errRangeIgnored = fmt.Errorf("%w: only a request without a range is answered
 // isPatient reports whether q waits for longer than usual, as long as the registry answers at /v2/.
 func (q *query) isPatient() bool { return q.patience > headerTimeout }
 
-// awaitRange is openBlob for a range. A patient request ends with errRangeIgnored if the registry
-// answers only a plain GET.
+// awaitRange calls openBlob for a range. If q is patient and the registry responds only to a plain
+// GET, awaitRange fails with errRangeIgnored.
 func (c *Client) awaitRange(ctx context.Context, q *query, r BlobRequest) (*Body, error) {
 	if !q.isPatient() {
 		return c.openBlob(ctx, q, r)
@@ -45,8 +46,10 @@ func (c *Client) awaitRange(ctx context.Context, q *query, r BlobRequest) (*Body
 	return b, err
 }
 
-// ignoresRange reports whether a plain GET is answered long before ctx ends. It sends none to a
-// registry that limits downloads, where requests wait for their turn.
+// ignoresRange reports whether a plain GET gets a response while the request for the range still
+// waits, and that request keeps waiting for rangeGrace. The caller ends ctx when the range has a
+// response. ignoresRange sends no GET to a registry that limits downloads, because requests wait
+// for their turn there.
 func (c *Client) ignoresRange(ctx context.Context, q *query, r BlobRequest) bool {
 	if !sleep.For(ctx, rangeWait) || c.unsupported.workedLately(q, rangeRequest) && !sleep.For(ctx, longRangeWait-rangeWait) {
 		return false

@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	maxLimits = 4096            // that are remembered
-	maxLimit  = 5 * time.Minute // for which one counts
+	maxLimits = 4096            // the most limits that are remembered
+	maxLimit  = 5 * time.Minute // the longest time for which a limit applies
 
 	maxLimitBody = 4 << 10 // longer bodies of a 429 are not kept
 
-	// minPlaceWait is how long a download waits for a place at a registry that is known to be busy.
-	// The time doubles with each refusal. A longer Retry-After counts instead.
+	// minPlaceWait is how long a download waits for a place at a registry that is known to be
+	// busy. The time doubles with each refusal. If Retry-After is longer, the download waits for
+	// that.
 	minPlaceWait = time.Second
 )
 
@@ -42,11 +43,11 @@ func limitKeyOf(q *query) limitKey {
 	return key
 }
 
-// limits remembers the 429s of registries, so that clients that try again at once cost a registry
-// nothing while it refuses them anyway. A single 429 proves no limit: busy registries send one now and
-// then, or refuse some of many requests at once, and the next request succeeds. Only if that one is
-// refused too, later requests get the same answer without being sent, for as long as Retry-After says.
-// It is safe for concurrent use.
+// limits remembers the 429s of registries, so that clients that retry at once do not load a
+// registry that would refuse them anyway. A single 429 proves no limit: busy registries send one
+// now and then, or refuse some of many parallel requests, and the next request succeeds. If the
+// next request is refused too, later requests get the same 429 without being sent, for as long as
+// Retry-After says. It is safe for concurrent use.
 type limits struct {
 	known     *lru.Cache[limitKey, limit]
 	refusedAt *lru.Cache[string, time.Time] // the last refused download, by the name of the registry
@@ -64,7 +65,7 @@ func newLimits() *limits {
 type limit struct {
 	answer    Error // the last 429
 	at, until time.Time
-	confirmed bool // by a 429 to a request that was sent after the first one
+	confirmed bool // a request that was sent after the first 429 has got one too
 }
 
 // active returns the 429 of a limit that still applies to q, with the remaining time as its

@@ -12,16 +12,20 @@ import (
 	"github.com/meshd-project/meshd/internal/byterange"
 )
 
-// Most registries redirect the request for a blob to a storage, by a signed link. A lazy puller
+// Most registries redirect the request for a blob to a signed link at their storage. A lazy puller
 // reads many ranges of a blob, and each would cost two round trips. So further ranges use the link
-// until the storage refuses it. Storages state the expiry in too many ways to read it from the URL.
+// until the storage refuses it. The expiry is not read from the URL, because storages write it in
+// too many ways.
 const (
 	maxLinks     = 1024
 	maxLinkBytes = 8 << 10          // a longer link is not kept
 	linkTTL      = 15 * time.Minute // after this the registry is asked again
-	linkPatience = 2 * time.Second  // for the storage's first byte; then the registry may name another one
+	// linkPatience is how long to wait for the storage's first byte. Then the registry is asked,
+	// which may name another storage.
+	linkPatience = 2 * time.Second
 
-	// After maxLinkMisses links of a blob in a row have worked only once, none is kept for linkTTL.
+	// If maxLinkMisses links of a blob in a row have each worked only once, no link of that blob
+	// is cached for linkTTL.
 	maxLinkMisses = 2
 )
 
@@ -37,7 +41,7 @@ type link struct {
 	to       hop // without credentials; the URL is nil once the link has failed
 	sendCred bool
 	at       time.Time
-	misses   int // this link and those before it that have not worked a second time
+	misses   int // links in a row, including this one, that have worked only once
 }
 
 // links remembers where the ranges of blobs are read. It is safe for concurrent use.
@@ -62,7 +66,8 @@ func (ls *links) current(key linkKey) link {
 	return link{}
 }
 
-// add keeps the link h. Redirects have led q there, and it has delivered the range.
+// add caches h as the link for q. The caller has followed redirects to h, and h has delivered the
+// range.
 func (ls *links) add(q *query, h hop) {
 	key, ok := linkKeyOf(q)
 	if !ok || len(h.url.String()) > maxLinkBytes {
@@ -95,9 +100,9 @@ func (ls *links) note(key linkKey, used link, worked bool) {
 	ls.known.Add(key, l)
 }
 
-// sendToLink sends q to the link that the registry has given for its blob and credentials. It returns
-// nil if there is none or it does not deliver the range, for whatever reason. Only the registry's
-// own answer can make a request fail.
+// sendToLink sends q to the link that the registry has given for its blob and credentials. It
+// returns nil if there is no link, or if the link does not deliver the range for any reason. The
+// caller then asks the registry, so a bad link never makes a request fail.
 func (c *Client) sendToLink(ctx context.Context, q *query) *answer {
 	key, ok := linkKeyOf(q)
 	if !ok {
@@ -134,8 +139,9 @@ func (c *Client) sendToLink(ctx context.Context, q *query) *answer {
 	return nil
 }
 
-// fitsRange reports whether a may be the storage's answer to a Range header, and no page about an
-// expired link. Many storages answer a request for several ranges with the whole blob.
+// fitsRange reports whether a looks like the storage's response to the Range header, rather than
+// an error page about an expired link. Many storages respond to a request for several ranges with
+// the whole blob.
 func (a *answer) fitsRange(header string) bool {
 	if strings.Contains(header, ",") {
 		return a.StatusCode == http.StatusPartialContent || a.StatusCode == http.StatusOK

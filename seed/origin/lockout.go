@@ -18,13 +18,13 @@ import (
 // Some registries lock an account after a few wrong passwords. A seed would send an expired one for
 // every layer that any host wants.
 const (
-	// The operator's credentials are held back if a test shows that they are wrong, or else after
+	// The operator's credentials are paused if a test shows that they are wrong, or else after
 	// maxRefusals in a row.
 	maxRefusals  = 3
-	firstLockout = time.Minute // for so long; it doubles with each further refusal
+	firstLockout = time.Minute // the length of the first pause; it doubles with each further refusal
 	maxLockout   = time.Hour
-	// Unless the credentials have worked within provenFor, requests take turns. One that gets no
-	// response holds up the next for maxTurn.
+	// Unless the credentials have worked within provenFor, requests are sent one at a time. A
+	// request without a response delays the next one for at most maxTurn.
 	provenFor = 10 * time.Second
 	maxTurn   = 2 * time.Second
 	// provenForNames replaces provenFor for manifests and lists, which all nodes request together.
@@ -35,19 +35,21 @@ const (
 )
 
 var (
-	// ErrHeldBack comes with a 401 for a request that was not sent, and that the registry might allow.
+	// ErrHeldBack means that a request was not sent because its credentials are paused. It comes
+	// with a 401, although the registry might have allowed the request.
 	ErrHeldBack    = errors.New("login paused")
 	errPaused      = fmt.Errorf("%w: the registry keeps refusing this node's credentials (expired password?)", ErrHeldBack)
 	errJustRefused = errors.New("not sent again yet, because the registry has refused this node's credentials")
 )
 
-// lockout holds back the operator's credentials for one registry while it refuses them. Requests of
-// clients are never held back, even if they have the same ones. It is safe for concurrent use.
+// lockout pauses the operator's credentials for one registry while the registry refuses them.
+// Requests of clients are never paused, even if they have the same credentials. It is safe for
+// concurrent use.
 type lockout struct {
 	header   string    // the credentials
 	account  string    // see Login
 	written  time.Time // see Login
-	modified time.Time // of their file, when they were first read
+	modified time.Time // the modification time of their file when they were first read
 
 	peerRetries rate.Sometimes
 
@@ -55,19 +57,19 @@ type lockout struct {
 	accepted  time.Time
 	commanded time.Time                       // the last call of Client.RetryCredentials, unless a test has failed since
 	pulled    time.Time                       // the last request of a client with the same credentials
-	refused   *lru.Cache[limitKey, time.Time] // the credentials may only lack the right to these
+	refused   *lru.Cache[limitKey, time.Time] // when each kind of request was refused; the account may only lack a right
 	streak    streak
 	worked    *passwordTest   // the request for which they were last accepted; may be nil
 	turn      context.Context // ends when the next request may be sent; may be nil
 }
 
-// streak is what has happened since the credentials were last accepted.
+// streak is the state of the refusals since the credentials were last accepted.
 type streak struct {
 	refusals int
-	tested   bool      // Client.testPassword has run
-	wrong    bool      // and has failed
+	tested   bool      // the password has been tested (Client.testPassword)
+	wrong    bool      // the password has failed that test
 	until    time.Time // the end of the pause
-	only     string    // the repository of all refusals, if they have one; others are not paused
+	only     string    // if all refusals were for one repository, its name; only it is paused
 }
 
 func newLockout(registry, header string) *lockout {
@@ -77,7 +79,8 @@ func newLockout(registry, header string) *lockout {
 	}
 }
 
-// guardCredentials notes the operator's credentials for a registry. New ones start afresh.
+// guardCredentials sets up the lockout for the operator's credentials for a registry. Changed
+// credentials get a new lockout, without the refusals of the old ones.
 func (c *Client) guardCredentials(ep *endpoint, header string) {
 	if header == "" || c.lockoutOf(ep.name, header) != nil {
 		return
@@ -87,14 +90,15 @@ func (c *Client) guardCredentials(ep *endpoint, header string) {
 	l.written = l.modified
 	stored, _ := c.lockouts.LoadOrStore(ep.name, l)
 	if old, ok := stored.(*lockout); ok && old.header != header {
-		if !l.modified.After(old.modified) { // as with a credential helper
+		if !l.modified.After(old.modified) { // the password changed but its file did not, as with a credential helper
 			l.written = time.Now()
 		}
 		c.lockouts.CompareAndSwap(ep.name, old, l)
 	}
 }
 
-// lockoutOf returns nil unless header has the operator's credentials.
+// lockoutOf returns the lockout of a registry if header has the operator's credentials, and nil
+// otherwise.
 func (c *Client) lockoutOf(registry, header string) *lockout {
 	stored, _ := c.lockouts.Load(registry)
 	if l, ok := stored.(*lockout); ok && l.header == header {
@@ -103,8 +107,8 @@ func (c *Client) lockoutOf(registry, header string) *lockout {
 	return nil
 }
 
-// RetryCredentials lets the operator's credentials for a registry be sent once more. It is for
-// commands of the operator, who may just have mended the account.
+// RetryCredentials ends the pause of the operator's credentials for a registry, so that they are
+// sent once more. It is for commands of the operator, who may just have repaired the account.
 func (c *Client) RetryCredentials(registry string) {
 	stored, _ := c.lockouts.Load(registry)
 	if l, ok := stored.(*lockout); ok {
@@ -126,7 +130,8 @@ func (c *Client) RetryForPeer(registry string) {
 	}
 }
 
-// await waits for a request's turn. An error says why it must not be sent.
+// await waits until it is the request's turn on this node. The caller calls end after the request.
+// An error says why the request must not be sent.
 func (l *lockout) await(ctx context.Context, u use) (end func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -157,8 +162,8 @@ func (l *lockout) isProven(u use) bool {
 	return l.streak.refusals == 0 && time.Since(l.accepted) < limit
 }
 
-// describe returns what other nodes learn of a request, and whether it needs a turn among them. A
-// blob needs none if it may be for a client of this node.
+// describe returns the Login that other nodes see for a request, and whether the request needs a
+// turn in the mesh. A request for a blob needs no turn if it may be for a client of this node.
 func (l *lockout) describe(u use) (login Login, needsTurn bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -197,8 +202,8 @@ func (l *lockout) acceptedWithin(d time.Duration) bool {
 	return time.Since(l.accepted) < d
 }
 
-// beginTest reports whether the caller, who was refused, is the first of the streak to test the
-// password.
+// beginTest is called after a refusal. It reports whether the caller should test the password,
+// which only the first caller of a streak does.
 func (l *lockout) beginTest() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -207,7 +212,7 @@ func (l *lockout) beginTest() bool {
 	return first
 }
 
-// noteTest takes the result of a test of the password.
+// noteTest records the result of a test of the password.
 func (l *lockout) noteTest(result LoginResult) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -227,12 +232,13 @@ func (l *lockout) noteTest(result LoginResult) {
 	}
 }
 
-// admit reports whether a request may be sent. A pause that clients have begun holds only after a
-// test.
+// admit reports whether a request may be sent. A pause that was caused by refusals of clients
+// applies only once the password has been tested.
 //
 // Unless the password has failed that test, the account may only lack some rights. Then a request
-// for a name passes the pause, if its repository has refused nothing. A seed requests blobs of any
-// repository that hosts pull, but names only of those that the operator has chosen.
+// for a manifest or list is sent despite the pause, unless its repository has refused a request.
+// Blobs stay paused: a seed requests blobs from any repository that hosts pull, but manifests and
+// lists only from repositories that the operator has chosen.
 func (l *lockout) admit(u use) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -246,7 +252,7 @@ func (l *lockout) admit(u use) bool {
 	return !slices.ContainsFunc(l.refused.Keys(), sameRepository)
 }
 
-// noteRefusal takes a 401 to the credentials.
+// noteRefusal records a 401 to the credentials.
 func (l *lockout) noteRefusal(u use) {
 	key := u.key
 	l.mu.Lock()
@@ -256,12 +262,12 @@ func (l *lockout) noteRefusal(u use) {
 	if l.worked != nil && limitKeyOf(l.worked.q).repository == key.repository {
 		l.worked = nil // the account may have lost only this right
 	}
-	if l.streak.wrong && !l.streak.pauses("") { // the request took the place of a test
+	if l.streak.wrong && !l.streak.pauses("") { // the request counts as a failed test
 		l.commanded = time.Time{}
 		l.streak.add("")
 	}
 	if l.streak.pauses(key.repository) || time.Since(last) < firstLockout {
-		return // it was sent together with others, or has passed the pause
+		return // it was sent together with others, or despite the pause
 	}
 	if !last.IsZero() && last.Before(l.accepted) {
 		return // the credentials have worked elsewhere since, so they only lack the right to this

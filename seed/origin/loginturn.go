@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// ErrPeersRefused is an ErrHeldBack for credentials that may be valid.
+// ErrPeersRefused means that the credentials are paused because the registry has refused the same
+// account on other nodes. This node's password may be valid. It wraps ErrHeldBack.
 var ErrPeersRefused = fmt.Errorf("%w: the registry has refused this account's password on other nodes", ErrHeldBack)
 
 // LoginTurns limits the failed logins of all nodes together.
@@ -23,8 +24,8 @@ type LoginTurns interface {
 // Login describes a request with a password. Other nodes may see it, because no field is derived
 // from the password.
 type Login struct {
-	Account   string    // stands for the registry and the user
-	Scope     string    // stands for the repository
+	Account   string    // identifies the registry and the user
+	Scope     string    // identifies the repository
 	Written   time.Time // when the password was set; zero if that is unknown, or it is wrong
 	Accepted  time.Time // when the registry last accepted it; may be zero
 	Commanded bool      // the operator has just run a command that needs it
@@ -52,7 +53,7 @@ const (
 // They name no account that could be locked, and each node may have another token.
 var tokenUsers = []string{"AWS", "oauth2accesstoken", "00000000-0000-0000-0000-000000000000"}
 
-// takeTurn waits until other nodes let the credentials be sent.
+// takeTurn waits until the mesh allows this node to send the credentials (Config.LoginTurns).
 func (c *Client) takeTurn(ctx context.Context, l *lockout, u use) (LoginTurn, error) {
 	login, needed := l.describe(u)
 	if !needed || slices.Contains(tokenUsers, userOf(l.header)) || c.cfg.LoginTurns == nil {
@@ -74,7 +75,8 @@ func userOf(header string) string {
 	return user
 }
 
-// shortHash tells a few names apart. It is too short to give away a token that serves as a name.
+// shortHash returns a hash that is long enough to tell a few names apart. It is too short to
+// reveal a token that is used as a user name.
 func shortHash(name string) string {
 	sum := sha256.Sum256([]byte(name))
 	return hex.EncodeToString(sum[:2])

@@ -27,9 +27,10 @@ type mirror struct {
 	overdue *lru.Cache[string, time.Time]
 
 	mu        sync.Mutex // guards what follows
-	problem   error      // why the last request went past it; nil if it had a proper response
-	delivered bool       // it needs no login, so a 401 is about one repository
-	// When it was last too slow or broke off. A mirror whose storage hangs still serves manifests.
+	problem   error      // why the last request skipped the mirror; nil after a proper response
+	delivered bool       // it has delivered without a login, so a 401 concerns only one repository
+	// These say when the mirror was last too slow or broke off. Blobs are tracked separately,
+	// because a mirror whose storage hangs still serves manifests.
 	blobsFailed, othersFailed time.Time
 }
 
@@ -77,8 +78,8 @@ func (m *mirror) keepWaiting(q *query, waited time.Duration) bool {
 	return time.Since(timedOut) >= downTime && !m.pulse.IsDown()
 }
 
-// isFailing reports whether requests like q should not wait for the mirror. A tag or a list passes
-// only a mirror that a current probe finds down.
+// isFailing reports whether requests like q should not wait for the mirror. A request for a tag or
+// a list skips the mirror only if a current probe finds it down.
 func (m *mirror) isFailing(q *query) bool {
 	if !q.hasDigest() {
 		return m.pulse.Err() != nil && m.pulse.IsDown() // IsDown alone would probe healthy mirrors
@@ -86,7 +87,7 @@ func (m *mirror) isFailing(q *query) bool {
 	return time.Since(m.failedAt(q)) < downTime || m.pulse.Err() != nil
 }
 
-// failure returns the field for requests like q.
+// failure returns the field with the time of the last failure for requests like q.
 func (m *mirror) failure(q *query) *time.Time {
 	if q.blob {
 		return &m.blobsFailed
@@ -116,7 +117,7 @@ func (m *mirror) forgive(q *query) {
 	*m.failure(q) = time.Time{}
 }
 
-// note takes the result of a request, for the log and for Client.HostMirrors.
+// note records the result of a request, for the log and for Client.HostMirrors.
 func (m *mirror) note(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -125,7 +126,7 @@ func (m *mirror) note(err error) {
 	switch {
 	case addressFailed(err) || wantsLogin || errors.Is(err, ErrRefused):
 		m.setProblem(err)
-	case time.Since(m.blobsFailed) >= downTime: // else blobs still go past it
+	case time.Since(m.blobsFailed) >= downTime: // otherwise blobs still skip the mirror
 		m.setProblem(nil)
 	}
 }

@@ -88,8 +88,8 @@ func (a *answer) peek(n int64) ([]byte, error) {
 // errDrips is the error of a body that a mirror sends too slowly.
 var errDrips = fmt.Errorf("%w: the mirror is too slow", ErrTimeout)
 
-// watchBody breaks off a mirror's response that stalls or drips, provided that another source has the
-// content. The caller's next request goes to that source.
+// watchBody aborts a mirror's response that stalls or is very slow, provided that another source
+// has the content. The caller's next request goes to that source.
 func (c *Client) watchBody(ctx context.Context, q *query, a *answer) {
 	head := *q
 	head.method, head.header, head.checkBlob = http.MethodHead, q.header.Clone(), nil
@@ -105,7 +105,8 @@ func (c *Client) watchBody(ctx context.Context, q *query, a *answer) {
 	a.Body = body
 }
 
-// othersHave reports whether the registry, or a mirror other than m that is not failing, confirms a HEAD.
+// othersHave reports whether a HEAD succeeds at the registry, or at a mirror other than m that is
+// not failing.
 func (c *Client) othersHave(ctx context.Context, head *query, m *mirror) bool {
 	ctx, cancel := context.WithTimeout(ctx, headerTimeout)
 	defer cancel()

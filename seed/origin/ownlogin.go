@@ -8,17 +8,18 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// forNameKey marks the context of a request for a manifest or a list, and of that for its token.
+// forNameKey is a context key. It marks a request for a manifest or a list, and the token request
+// that belongs to it.
 type forNameKey struct{}
 
 // use says what a request needs the credentials for.
 type use struct {
 	key     limitKey
 	forName bool // a manifest or a list, not a blob
-	check   bool // Client.CheckLogin
+	check   bool // the request comes from Client.CheckLogin
 }
 
-// roundTrip sends one HTTP request, unless its credentials are held back.
+// roundTrip sends one HTTP request, unless its credentials are paused.
 func (c *Client) roundTrip(ctx context.Context, q *query, h hop, authorization string) (*answer, error) {
 	l, check := ctx.Value(checkedKey{}).(*lockout)
 	if !check {
@@ -74,7 +75,7 @@ func (r guardedRequest) sendInTurn(ctx context.Context) (*answer, error) {
 // password is tested first, so that it fails only once.
 func (r guardedRequest) sendAndTest(ctx context.Context, suspect bool) (*answer, LoginResult, error) {
 	before := r.lockout.current()
-	if before.wrong && before.pauses("") { // it was refused while this request waited
+	if before.wrong && before.pauses("") { // the password was refused while this request waited
 		return nil, LoginUnknown, r.notSent(errPaused)
 	}
 	tested := LoginUnknown
@@ -116,7 +117,7 @@ func (r guardedRequest) hidesRefusal() bool {
 	return r.q.tokenRequest && r.h.url.Query().Get("service") == harborService
 }
 
-// send sends the request, and tells the lockout of the response.
+// send sends the request, and records the response in the lockout.
 func (r guardedRequest) send(ctx context.Context) (*answer, LoginResult, error) {
 	a, err := r.client.sendOnce(ctx, r.q, r.h, r.lockout.header)
 	switch {
@@ -124,7 +125,9 @@ func (r guardedRequest) send(ctx context.Context) (*answer, LoginResult, error) 
 	case a.StatusCode == http.StatusUnauthorized:
 		r.lockout.noteRefusal(r.use)
 		return a, LoginDenied, nil
-	case r.hidesRefusal() && !isForClient(ctx): // a client ends the pause, as its layers may follow
+	// This success does not prove the password. It counts only for a client's request, which ends
+	// the pause because requests for the client's layers may follow.
+	case r.hidesRefusal() && !isForClient(ctx):
 	case a.StatusCode < http.StatusBadRequest:
 		r.lockout.noteSuccess(r.use.key, repetitionOf(r.q, r.h))
 		return a, LoginAccepted, nil
@@ -137,7 +140,7 @@ func (r guardedRequest) test(ctx context.Context) LoginResult {
 	ctx, cancel := context.WithTimeout(ctx, headerTimeout)
 	defer cancel()
 	login := loginAt(r.q, r.h)
-	// A check believes what "docker login" would.
+	// CheckLogin trusts the token server's response, as "docker login" does.
 	login.checked = r.use.check && r.q.tokenRequest || r.hidesRefusal()
 	status := r.client.testPassword(ctx, login, r.lockout.lastWorked(), r.lockout.header)
 	result := LoginUnknown
@@ -155,7 +158,8 @@ func (r guardedRequest) test(ctx context.Context) LoginResult {
 	return result
 }
 
-// refusal returns the response that the request would get, because its password has failed a test.
+// refusal returns the 401 for a request that is not sent because its password has just failed a
+// test. The registry would have responded in the same way.
 func (r guardedRequest) refusal() error {
 	challenge := []string{`Basic realm="` + r.q.ep.name + `"`}
 	return &Error{Registry: r.q.ep.name, Op: r.q.op(), Status: http.StatusUnauthorized, Challenge: challenge}

@@ -55,11 +55,11 @@ type parts struct {
 	ctx     context.Context
 	request BlobRequest
 	size    int64
-	spans   []byterange.Span // that have not begun
+	spans   []byterange.Span // the ranges that have not begun yet
 
-	body  *stream           // of the present answer
+	body  *stream           // the body of the current response
 	multi *multipart.Reader // reads body; nil if that has one range only
-	due   int               // how many of spans the present answer has yet to bring
+	due   int               // how many of spans are still to come in the current response
 	part  io.Reader         // the present range
 	left  int64             // its bytes that are still to come
 }

@@ -20,11 +20,12 @@ func (c *Client) AcceptsLogin(ctx context.Context, registry, login string) bool 
 	return c.logIn(ctx, registry, login) == LoginAccepted
 }
 
-// TestLogin is AcceptsLogin for a caller who has just been refused. The result is LoginAccepted,
-// LoginWrong, or LoginUnknown if the registry is down or needs no login at /v2/.
+// TestLogin does the same as AcceptsLogin, for a caller that has just been refused. The result is
+// LoginAccepted, LoginWrong, or LoginUnknown if the registry is down or needs no login at /v2/.
 //
-// The operator's credentials have limits for failed logins. So they are tested only if a client has
-// sent them, and otherwise the result is that of their own test (ownlogin.go).
+// Failed logins with the operator's credentials are limited. So TestLogin sends those credentials
+// only if a client has sent them. Otherwise it returns the result of the lockout's own test
+// (ownlogin.go).
 func (c *Client) TestLogin(ctx context.Context, registry, login string) LoginResult {
 	l := c.lockoutOf(oci.Canonical(registry), login)
 	switch {
@@ -92,8 +93,9 @@ func loginResultOf(status int) LoginResult {
 	return LoginUnknown
 }
 
-// harborLock is how long Harbor refuses a user's right password after somebody has sent a wrong one.
-// It does so at once, whereas a wrong password has to wait for the end of its own lock.
+// harborLock is how long Harbor locks a user after somebody has sent a wrong password. During the
+// lock, Harbor refuses even the right password, and does so at once. The response to a wrong
+// password comes only at the end of the lock that it has caused.
 const harborLock = 1500 * time.Millisecond
 
 // awaitUnlock reports whether a login may have failed only because its user was locked. Then it waits
@@ -106,9 +108,9 @@ func (c *Client) awaitUnlock(ctx context.Context, registry, login string, begun 
 	return left > 0 && sleep.For(ctx, left)
 }
 
-// RefusesAllLogins reports whether a registry is down in a way that makes each login fail with a 401.
-// Harbor without its database is. Only the response about a repository shows that, so this asks
-// for one, with a token that allows nothing.
+// RefusesAllLogins reports whether a registry is down in a way that makes each login fail with a
+// 401. That happens when Harbor has lost its database. Only a response about a repository shows
+// it, so RefusesAllLogins requests a manifest with a token that allows nothing.
 func (c *Client) RefusesAllLogins(ctx context.Context, registry string) bool {
 	q, err := c.query(http.MethodGet, oci.Ref{Registry: registry, Repository: "library/meshd"}, "manifests/latest", "")
 	if err != nil || !c.pulls.isKnownHarbor(q.ep.name) {
@@ -124,8 +126,9 @@ func (c *Client) RefusesAllLogins(ctx context.Context, registry string) bool {
 	return a.StatusCode == http.StatusUnauthorized && a.verdict() == oci.Down
 }
 
-// passwordTest is a request that succeeds if the operator's password is valid. Some registries also
-// respond with 401 if an account only lacks the right to a repository, so other requests cannot tell.
+// passwordTest is a request that succeeds if the operator's password is valid. A 401 to another
+// request does not prove a wrong password, because some registries also send it if the account
+// only lacks the right to a repository.
 type passwordTest struct {
 	q *query
 	h hop
@@ -160,9 +163,9 @@ func repetitionOf(q *query, h hop) *passwordTest {
 	return &passwordTest{q: &again, h: h, checked: q.tokenRequest}
 }
 
-// testPassword sends the credentials with the login. If the server may not have checked them, it
-// repeats a request that has worked before, which may be nil. It returns the status, or 0 if there
-// is no result.
+// testPassword sends the credentials with login, the request of "docker login". If the server may
+// not have checked them there, testPassword also sends worked, a request that has succeeded
+// before. worked may be nil. The result is the status, or 0 if the test shows nothing.
 func (c *Client) testPassword(ctx context.Context, login, worked *passwordTest, authorization string) int {
 	for _, test := range []*passwordTest{login, worked} {
 		if test == nil {

@@ -39,13 +39,14 @@ func isFromRegistry(resp *http.Response) bool {
 		resp.StatusCode == http.StatusOK && !strings.HasPrefix(strings.ToLower(resp.Header.Get("Content-Type")), "text/html")
 }
 
-// leaveIfSilent calls leave, which has to end ctx, if the registry does not answer at /v2/ either: after
-// headerTimeout at the earliest. It returns when ctx ends.
+// leaveIfSilent probes /v2/ while a request waits, and calls leave if the probe gets no answer
+// either. That happens after headerTimeout at the earliest. leave has to end ctx, and
+// leaveIfSilent returns when ctx ends.
 func (c *Client) leaveIfSilent(ctx context.Context, leave context.CancelCauseFunc, ep *endpoint) {
 	for wait := headerTimeout / 2; sleep.For(ctx, wait); wait = resendTime {
 		probe, cancel := context.WithTimeout(ctx, headerTimeout/2)
 		if !c.answers(probe, ep) {
-			<-probe.Done() // something else may have answered
+			<-probe.Done() // wait the full time even if something other than the registry has responded
 			leave(context.DeadlineExceeded)
 		}
 		cancel()

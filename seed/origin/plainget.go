@@ -51,8 +51,8 @@ func unsupportedKeys(q *query, kind requestKind) (repository, registry unsupport
 	return unsupportedKey{q.ep.name, q.repository, kind}, unsupportedKey{q.ep.name, "", kind}
 }
 
-// unsupportedKind says when requests of one kind worked last and failed last, and until when none are
-// sent. That is zero if the failure may have been an accident.
+// unsupportedKind says when requests of one kind last worked and last failed, and until when they
+// are not sent. until is zero if the failure may have been an accident.
 type unsupportedKind struct{ worked, failed, until time.Time }
 
 // has reports whether the repository of q is known not to support requests of this kind.
@@ -99,7 +99,8 @@ func (u *unsupported) pause(q *query, kind requestKind) {
 }
 
 // mayBeAccident reports whether the next request of the same kind may succeed, although one failed
-// with err. A request for a range that times out goes on, and its answer is proof enough.
+// with err. The timeout of a range does not count as an accident: that request goes on, and a late
+// response shows that ranges work.
 func mayBeAccident(kind requestKind, err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.retry || kind == headRequest && errors.Is(err, ErrTimeout)

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// pushPause is how long a push may stand still: while the registry reads nothing because its storage
-// is busy, or copies a whole layer before it answers. Clients themselves wait without a limit, and
-// end the request when their user does.
+// pushPause is how long a push may make no progress. The registry may read nothing because its
+// storage is busy, or may copy a whole layer before it responds. Clients themselves wait without a
+// limit, until their user cancels the push.
 const pushPause = time.Hour
 
 // locationPath is the grammar of upload paths that a registry returns in Location.

@@ -34,10 +34,10 @@ type query struct {
 	background       bool         // see Request.Background
 	getFollows       bool         // a GET follows if this HEAD fails
 	registryFirst    bool         // mirrors are asked after the registry
-	replacesRegistry bool         // goes to a mirror that has the last word, see hostmirrors.Mirror.Server
+	replacesRegistry bool         // goes to a mirror whose response is final; see hostmirrors.Mirror.Server
 	ownKind          addressKinds // kind of the registry's own address; 0 if not known yet
 
-	runtime   hostmirrors.Runtime // whose mirrors may name a tag
+	runtime   hostmirrors.Runtime // the runtime whose mirrors may resolve a tag
 	checkBlob func(*answer) error // refuses a mirror's response that does not fit; may be nil
 
 	// patience is how long each attempt waits for the first byte; 0: as long as the registry answers at /v2/.

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// maxRedirects is how many redirects of one request are followed: as many as by other clients.
+// maxRedirects is how many redirects of one request are followed. Other clients have the same
+// limit.
 const maxRedirects = 10
 
 // hop is one place that a query is sent to: the registry, or where it redirects to.
@@ -32,7 +33,7 @@ func (c *Client) followRedirects(ctx context.Context, q *query) (*answer, error)
 	if !sameOrigin(q.url, q.ep.base) {
 		h.allowed = q.ep.otherKinds(q.ownKind)
 	}
-	var tokenDate time.Time // of the first hop that has used a cached token
+	var tokenDate time.Time // the date of the first cached token that a hop has used
 	for n := 0; ; n++ {
 		a, err := c.sendToHop(ctx, q, h)
 		if err != nil {

@@ -22,19 +22,22 @@ type Request struct {
 
 	// Authorization is the client's own header; empty is anonymous.
 	Authorization string
-	// Final404: a 404 to a HEAD counts, as for a client that asks before a push. Otherwise a GET follows,
-	// because some registries do not support HEAD. It also follows if only the body can tell a deleted
-	// manifest from an outage (oci.Response.NeedsBody).
+	// Final404 means that a 404 to a HEAD is final, as for a client that checks before a push.
+	// Otherwise a GET follows, because some registries do not support HEAD. Even with Final404, a
+	// GET follows if only the body can tell a deleted manifest from an outage
+	// (oci.Response.NeedsBody).
 	Final404 bool
-	// Final429: a 429 is not tried again, because the caller has another way.
+	// Final429 means that the request is not retried after a 429, because the caller has an
+	// alternative.
 	Final429 bool
 	// Background means that no client needs the response. No other request follows a 429, not even a
 	// GET in place of a HEAD.
 	Background bool
-	// Runtime is the client, if it is a container runtime of this host. Only its own mirrors, and
-	// those of Registry.Mirrors, are asked what a tag names, and for referrers.
+	// Runtime is the client, if it is a container runtime of this host. Tags and referrers are
+	// looked up only at this runtime's mirrors and at those in Registry.Mirrors.
 	Runtime hostmirrors.Runtime
-	// Decision is set if the caller records the response. Otherwise see Client.WatchRefusals.
+	// Decision is set if the caller caches the response. Without it, a refusal goes to the watcher
+	// (Client.WatchRefusals).
 	Decision *Decision
 	// Body is sent once: a request with a body is not repeated after a failure, a redirect or a
 	// challenge.

@@ -11,9 +11,9 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// sendWithRetries sends q to one address of its registry until the answer is 2xx or 304, or the
-// failure is final: the error is an *Error. The last attempt starts at most headerTimeout after
-// the first, so all take less than twice that, unless q is more patient.
+// sendWithRetries sends q to one address of its registry until the response is 2xx or 304, or the
+// failure is final. Its error is an *Error. The last attempt starts at most headerTimeout after
+// the first. So all attempts take less than twice that, unless q has a longer timeout.
 func (c *Client) sendWithRetries(ctx context.Context, q *query) (*answer, error) {
 	start := time.Now()
 	for attempt := 1; ; attempt++ {

@@ -13,23 +13,25 @@ import (
 )
 
 const (
-	// sourceHeadStart is how long a source may keep a request with a digest waiting before the next
-	// source is asked too. The first request goes on: a cache may have to fetch the content first, and
-	// the other sources may be out of reach.
+	// sourceHeadStart is how long a request with a digest waits for one source before the next
+	// source is asked too. The first request goes on: a cache may have to fetch the content first,
+	// and the other sources may be out of reach.
 	sourceHeadStart = 2 * time.Second
-	// tagTimeout is the same for a tag or a list, for which the next source may have another response.
-	// containerd gives up on a mirror after 30 s, and on meshd too, so the next source has to respond
-	// by then.
+	// tagTimeout is the head start for a tag or a list. It is longer, because the next source may
+	// give a different response. containerd gives up on any mirror after 30 s, including meshd, so
+	// the next source has to respond by then.
 	tagTimeout = 30*time.Second - sourceHeadStart
 	// downCheckInterval is how often a request for a tag or a list checks whether its mirror is down.
 	downCheckInterval = 500 * time.Millisecond
-	// refusalPatience is how long a request that the registry has refused waits for mirrors, which may
-	// have the content all the same. A patient request waits as long as its caller, unless it asks the
-	// registry first or has credentials. What a mirror has counts as public, and is requested without any.
+	// refusalPatience is how long a request that the registry has refused still waits for mirrors,
+	// which may have the content all the same. A patient request waits as long as its caller
+	// instead, unless it asks the registry first or has credentials. Content that a mirror has
+	// counts as public, so it would be requested without credentials.
 	refusalPatience = 3 * time.Second
 )
 
-// ErrFromMirror marks the response of a mirror that counts only for Request.Runtime.
+// ErrFromMirror marks an error from a mirror of the host. Such a response is valid only for the
+// runtime in Request.Runtime.
 var ErrFromMirror = errors.New("from a mirror of this host")
 
 // source is the registry or one of its mirrors, for one request.
@@ -84,24 +86,24 @@ func (c *Client) sourcesOf(q *query) []*source {
 // isRegistry reports whether s is the registry, or stands in for it.
 func (s *source) isRegistry() bool { return s.mirror == nil || s.q.replacesRegistry }
 
-// sourceRace is one request to several sources. Other goroutines than that of Client.race use only its
-// channels and connecting.
+// sourceRace is one request to several sources. It belongs to the goroutine of Client.race. Other
+// goroutines use only its channels and the field connecting.
 type sourceRace struct {
 	c       *Client
 	q       *query
 	sources []*source
-	started int       // so many of sources have got the request
+	started int       // the number of sources that have got the request
 	askedAt time.Time // when the latest of them got it
 
 	results    chan sourceResult
 	over       chan struct{} // closed when nobody reads results any more
-	unreached  chan struct{} // the registry gives no connection, see WhenUnreached
+	unreached  chan struct{} // signals that there is no connection to the registry; see WhenUnreached
 	connecting atomic.Bool   // the request to the registry waits for a connection
 	next       *time.Ticker  // ticks when the head start of the latest source may be over
 
 	err         error            // of the registry
 	giveUp      <-chan time.Time // set after a refusal by the registry
-	noRoute     bool             // unreached has had a value
+	noRoute     bool             // unreached has signalled
 	tellNoRoute func()           // the caller's function for WhenUnreached; may be nil
 }
 
@@ -215,7 +217,8 @@ func (r *sourceRace) noteUnreached() {
 	}
 }
 
-// win hands the request of the winner over to its response.
+// win is called with the response that has won. It notes which mirrors were too slow, and makes
+// the response responsible for cancelling the winner's request.
 func (r *sourceRace) win(got sourceResult) {
 	s := got.from
 	r.blameRunning(r.sources[:slices.Index(r.sources, s)])
@@ -229,7 +232,7 @@ func (r *sourceRace) win(got sourceResult) {
 	}, nil
 }
 
-// fail takes the error of a source.
+// fail handles the error of a source, and asks the next source if no later one has been asked.
 func (r *sourceRace) fail(ctx context.Context, got sourceResult) {
 	s := got.from
 	s.cancel()
@@ -254,7 +257,7 @@ func deniesContent(err error) bool {
 	return errors.Is(err, oci.ErrUnauthorized) || errors.Is(err, oci.ErrDenied) || errors.Is(err, oci.ErrNotFound)
 }
 
-// blameRunning notes which mirrors among sources have not responded in time.
+// blameRunning records a timeout for each mirror among sources that has not responded yet.
 func (r *sourceRace) blameRunning(sources []*source) {
 	for _, s := range sources {
 		if s.running() && s.mirror != nil {
@@ -263,7 +266,8 @@ func (r *sourceRace) blameRunning(sources []*source) {
 	}
 }
 
-// reportNoRoute tells the caller that the registry gives no connection, unless a mirror may deliver.
+// reportNoRoute tells the caller that there is no connection to the registry, unless a mirror may
+// still deliver.
 func (r *sourceRace) reportNoRoute() {
 	mayDeliver := func(s *source) bool { return s.running() && !s.isRegistry() && s.mirror.pulse.Err() == nil }
 	if r.noRoute && r.tellNoRoute != nil && r.started == len(r.sources) && !slices.ContainsFunc(r.sources, mayDeliver) {

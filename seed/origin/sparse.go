@@ -11,7 +11,8 @@ import (
 // caller that needs the rest anyway. For a sparse read, the registry is asked for the range.
 
 const (
-	// maxSparseWaste is how many times as large as the range a mirror's whole blob may be.
+	// maxSparseWaste is the factor by which a mirror's whole blob may be larger than the range,
+	// and still be accepted.
 	maxSparseWaste = 4
 	// sparseTimeout is how long the registry has to respond before the mirror gets its turn again.
 	sparseTimeout = 2 * time.Second
@@ -21,7 +22,7 @@ const (
 	maxSentWhole = 1024
 )
 
-// sendForBlob is send for the GET of a blob, with the rule for BlobRequest.Sparse.
+// sendForBlob sends the GET of a blob as send does, and applies the rule of BlobRequest.Sparse.
 func (c *Client) sendForBlob(ctx context.Context, q *query, r BlobRequest) (*answer, error) {
 	failedAt, _ := c.failedSparse.Get(r.Registry)
 	if !r.isLazyRead() || time.Since(failedAt) < downTime || !c.registryFollowsMirror(q) {

@@ -9,13 +9,13 @@ import (
 
 const (
 	maxIdle   = 2 * time.Minute  // longest wait for the next byte of a body
-	stallTime = 10 * time.Minute // for which a stall counts
+	stallTime = 10 * time.Minute // how long a stall is remembered
 )
 
 // stalls remembers which registries have stopped in the middle of a body. A new request usually
-// helps. But a registry may pause in each answer, for example while a virus scanner holds it back.
-// Then each further request has to be more patient than the one before, or none would ever end. It
-// is safe for concurrent use.
+// helps. But a registry may pause in every response, for example while a virus scanner checks it.
+// Then each further request needs a longer timeout than the one before, or none would ever finish.
+// It is safe for concurrent use.
 type stalls struct {
 	mu    sync.Mutex                // held to add a stall
 	known *lru.Cache[string, stall] // by registry

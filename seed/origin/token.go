@@ -67,7 +67,7 @@ func accessOf(q *query, cred credential) access {
 }
 
 // expectation says what a registry accepted last time for the same access: a token, or the
-// client's login itself. The next request has it from the start.
+// client's login itself. The next request sends that at once, without waiting for a challenge.
 type expectation struct {
 	login   bool // the client's login instead of a token
 	key     tokenKey
@@ -108,8 +108,8 @@ type token struct {
 
 func (t token) isBearer() bool { return !t.requested.IsZero() }
 
-// serves reports whether a cached token or refusal will do for q. Only a token that may get a
-// permission has to be young.
+// serves reports whether q can use a cached token or refusal. q.tokenSince applies only to a token
+// that may still get a permission, not to a refusal or a rejected token.
 func (t token) serves(q *query) bool {
 	return time.Now().Before(t.expires) && (t.err != nil || t.rejected || !t.requested.Before(q.tokenSince))
 }
@@ -137,7 +137,7 @@ func (t *tokens) get(ctx context.Context, q *query, ownKind addressKinds, key to
 			}
 			return t.renew(ctx, &own, ownKind, key, cred)
 		})
-		// A token that was under way may still be too old.
+		// If this caller has joined a running fetch, the token may be too old for it.
 		if err != nil || !joined || got.serves(q) {
 			return got, err
 		}
@@ -200,8 +200,9 @@ func (t *tokens) expectLogin(q *query, cred credential) {
 	t.expects.Add(accessOf(q, cred), expectation{login: true})
 }
 
-// reject is called when a token has got a 401. Requests no longer begin with it, and it expires keep
-// after it was received. Nothing changes if another token has replaced it.
+// reject is called when a token has got a 401. Requests no longer send the token before a
+// challenge, and it expires at the latest when keep has passed since it was received. Nothing
+// changes if another token has replaced it.
 func (t *tokens) reject(a access, old token, keep time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

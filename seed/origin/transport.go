@@ -17,7 +17,9 @@ type transports = route.Pool[transportKey]
 type transportKey struct {
 	allowed addressKinds
 	proxy   url.URL // empty without a proxy
-	blobs   bool    // they have connections of their own: a seed reads them for many hosts, and for minutes
+	// blobs selects separate connections for blobs, because a seed reads blobs for many hosts, and
+	// for minutes.
+	blobs bool
 
 	tunnels  *tunnels // nil: never through a seed
 	reopened bool     // keeps requests off the connections that seeds still carry

@@ -19,14 +19,14 @@ import (
 	"github.com/meshd-project/meshd/internal/lrucache"
 )
 
-// Tunnel opens connections through seeds, for a host that has no way out of its own. Implementations
-// are safe for concurrent use.
+// Tunnel opens connections through seeds, for a host that has no egress. Implementations are safe
+// for concurrent use.
 type Tunnel interface {
 	// Seeds returns the seeds that carry connections, the nearest first. It does not wait.
 	Seeds() []string
 	// AwaitSeeds waits a moment if this node has just started and still looks for the mesh.
 	AwaitSeeds(ctx context.Context)
-	// Dial has a seed connect to a target. ctx bounds this call only.
+	// Dial asks a seed to connect to a target. ctx bounds this call only.
 	Dial(ctx context.Context, seed string, to Target) (Carried, error)
 }
 
@@ -50,7 +50,7 @@ func (c Carried) RemoteAddr() net.Addr {
 	return public
 }
 
-// Network makes addressKinds a net.Addr.
+// Network makes addressKinds implement net.Addr.
 func (addressKinds) Network() string { return "tunnel" }
 
 // egress says how this host has last reached an address.
@@ -59,7 +59,7 @@ type egress uint8
 const (
 	usual       egress = iota // directly, or not yet
 	blocked                   // through a seed
-	reopened                  // directly, after it was blocked. It may only be slow
+	reopened                  // directly, after it was blocked; the direct route may just be slow
 	unreachable               // neither directly nor through a seed, because the seeds do not allow it
 )
 
@@ -117,7 +117,7 @@ func (t *tunnels) dialTLS(tr *http.Transport, allowed addressKinds) func(context
 	}
 }
 
-// dialRace is one dial on several ways.
+// dialRace is one dial that tries the direct route and the seeds in parallel.
 type dialRace struct {
 	*tunnels
 	transport *http.Transport
@@ -132,7 +132,7 @@ type dialRace struct {
 	directErr error
 }
 
-// dialed is the result of one way.
+// dialed is the result of one attempt to connect.
 type dialed struct {
 	conn   net.Conn
 	err    error
@@ -144,7 +144,7 @@ func (r *dialRace) run(ctx context.Context) (net.Conn, error) {
 	defer close(r.over)
 	before, began := r.egressTo(r.to.Address), time.Now()
 	if len(r.Seeds()) > 0 {
-		noteWay(ctx) // a client that is sent away would meet the same firewall
+		noteWay(ctx) // a client that fell back to the registry would meet the same firewall
 	}
 	go r.dialDirect(ctx) // goes on if a seed wins, to find out whether it is only slow
 	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
@@ -249,15 +249,15 @@ func (r *dialRace) handshake(ctx context.Context, c net.Conn) (net.Conn, error) 
 	return secure, nil
 }
 
-// noteWay tells the request of a dial that there is a way to its host (see WhenUnreached). net/http
-// would do so only after the race.
+// noteWay tells the request that has caused a dial that its host is reachable (see WhenUnreached).
+// net/http would report that only after the race.
 func noteWay(ctx context.Context) {
 	if trace := httptrace.ContextClientTrace(ctx); trace != nil && trace.TLSHandshakeStart != nil {
 		trace.TLSHandshakeStart()
 	}
 }
 
-// remember notes which way has worked.
+// remember records whether the direct route or a seed has worked.
 func (r *dialRace) remember(d dialed) {
 	switch was := r.egressTo(r.to.Address); {
 	case d.direct && (was == blocked || was == unreachable):
@@ -269,8 +269,9 @@ func (r *dialRace) remember(d dialed) {
 	}
 }
 
-// noteRefusal is called when all ways have failed. If a seed does not allow the address, it tells the
-// operator, and keeps later dials from waiting for a direct connection.
+// noteRefusal is called when the direct route and all seeds have failed. If a seed does not allow
+// the address, noteRefusal logs a warning, and keeps later dials from waiting for a direct
+// connection.
 func (r *dialRace) noteRefusal() {
 	if r.isRefusedRedirect() && r.egressTo(r.to.Address) == usual {
 		r.last.Add(r.to.Address, unreachable)
@@ -279,7 +280,8 @@ func (r *dialRace) noteRefusal() {
 	}
 }
 
-// failure returns the error of a race that no way has won. The direct way decides its kind.
+// failure returns the error of a race in which every attempt has failed. The error of the direct
+// attempt decides which kind of error it is.
 func (r *dialRace) failure() error {
 	if len(r.seedErrs) == 0 {
 		return r.directErr

@@ -11,12 +11,12 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 )
 
-// How long a host may keep requests waiting before it counts as unreached. The time runs from the
-// first of several requests, so that a pull loses it only once.
+// These timeouts say how long requests may wait for a host before it counts as unreached. The time
+// runs from the first of several requests, so that a pull loses it only once.
 const (
-	lookupPatience  = 750 * time.Millisecond // for its addresses
+	lookupPatience  = 750 * time.Millisecond // for the DNS look-up
 	connectPatience = 2 * time.Second        // for a connection; one lost packet takes a second
-	leastPatience   = 25 * time.Millisecond  // of each request
+	leastPatience   = 25 * time.Millisecond  // the least that each request waits
 )
 
 type (
@@ -24,20 +24,21 @@ type (
 	reachedKey   struct{}
 )
 
-// WhenUnreached returns a context whose requests call notify if this node seems to have no way to
-// the registry or its token server. That is so if the connection to its last address is slow, unless
-// the previous request got one. The request goes on.
+// WhenUnreached returns a context whose requests call notify if this node seems unable to reach
+// the registry or its token server. That is the case if connecting to the last address is slow,
+// unless the previous request got a connection. The request goes on.
 func WhenUnreached(ctx context.Context, notify func()) context.Context {
 	return context.WithValue(ctx, unreachedKey{}, notify)
 }
 
-// WhenReached returns a context whose requests take back what they have told WhenUnreached: they call
-// notify if the connection comes after all, even if the request has been cancelled since.
+// WhenReached returns a context whose requests call notify to withdraw their report to
+// WhenUnreached. They do so if the connection succeeds after all, even if the request has been
+// cancelled since.
 func WhenReached(ctx context.Context, notify func()) context.Context {
 	return context.WithValue(ctx, reachedKey{}, notify)
 }
 
-// contacts remembers which hosts gave a connection.
+// contacts remembers to which hosts this node has got a connection.
 type contacts struct {
 	mu    sync.Mutex // held while an entry changes
 	known *lru.Cache[string, contact]
@@ -96,7 +97,7 @@ func (cs *contacts) watch(ctx context.Context, u *url.URL) (_ context.Context, e
 		DNSStart: func(httptrace.DNSStartInfo) { resolving.Store(true) },
 		DNSDone:  func(httptrace.DNSDoneInfo) { resolving.Store(false) },
 		ConnectDone: func(_, _ string, err error) {
-			if err == nil && u.Scheme == "http" { // else it may be only the first part of a tunnel
+			if err == nil && u.Scheme == "http" { // with https, it may only be the connection to a proxy
 				reached()
 			}
 		},

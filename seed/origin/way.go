@@ -13,7 +13,7 @@ import (
 // way is how a request reaches a host: directly, through a seed, or through a proxy.
 type way struct {
 	transport *http.Transport
-	instead   http.RoundTripper // of transport: for an insecure registry, and in tests
+	instead   http.RoundTripper // replaces transport for an insecure registry, and in tests
 	proxy     *url.URL          // nil without a proxy
 	kind      addressKinds      // of the host behind the proxy; 0 without a proxy
 	registry  string            // Target.Registry, if a seed may carry the connection
@@ -63,8 +63,9 @@ func (c *Client) HasOwnRoute(registry string) bool {
 	return err == nil && (ep.configured || ep.proxies.For(ep.base) != nil)
 }
 
-// wayWithoutProxy returns a way that may lead through a seed if TLS verifies the server. Otherwise
-// any member that calls itself a seed could read logins and forge tags.
+// wayWithoutProxy returns the way for a request that uses no proxy. It may lead through a seed
+// only if TLS verifies the server. Without that check, any member that calls itself a seed could
+// read logins and forge tags.
 func (ep *endpoint) wayWithoutProxy(ts *transports, u *url.URL, key transportKey) way {
 	if ep.tunnels == nil || u.Scheme != "https" || ep.unverified {
 		return way{transport: ts.Get(key)}
