@@ -14,7 +14,7 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// addrPoll is the time between two looks at the addresses of this host.
+// addrPoll is the time between two checks of this host's addresses.
 const addrPoll = 5 * time.Second
 
 // addrFile is peer.addr, where others find the node's address to join the mesh.
@@ -35,8 +35,8 @@ func (f addrFile) write() (addr string, err error) {
 	return addr, nil
 }
 
-// keep keeps the file up to date, because a host may get its address later or another one. addr is
-// what the file has now. When ctx is done, keep removes the file.
+// keep keeps the file up to date, because the host's address may come late or change. addr is the
+// file's current content. When ctx is done, keep removes the file.
 func (f addrFile) keep(ctx context.Context, addr string, every time.Duration) error {
 	defer f.remove()
 	for sleep.For(ctx, every) {

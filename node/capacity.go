@@ -15,7 +15,7 @@ const (
 	// seedPeersFactor multiplies the limit of peers for a seed, because all hosts connect to it.
 	seedPeersFactor = 8
 
-	capacityInterval = 5 * time.Second  // between two looks at the limits
+	capacityInterval = 5 * time.Second  // between two checks of the limits
 	capacityRepeat   = 10 * time.Minute // between two warnings about the same limit
 )
 
@@ -27,7 +27,7 @@ func maxPeers(cfg *Config) int {
 	return cfg.P2P.MaxPeers
 }
 
-// capacity is something that each connected peer uses up.
+// capacity is a limited resource of which each connected peer uses some.
 type capacity struct {
 	warning string
 	limit   int64 // 0 if there is none

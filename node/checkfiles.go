@@ -12,8 +12,8 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// fileWarnings returns a sentence for each unusable file that a node reads only when it needs it. It
-// starts all the same, because the file may be put right by then.
+// fileWarnings returns a warning for each unusable file that a node reads only when it needs it.
+// The node starts all the same, because the file may be repaired by then.
 func fileWarnings(cfg Config) (out []string) {
 	for _, r := range cfg.Origin.Registries {
 		if err := checkCredentials(r); err != nil {

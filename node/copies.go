@@ -29,7 +29,7 @@ func openCopies(cfg *Config, m *mesh, take copier, c *closers) *copies.Host {
 	return offers
 }
 
-// copyingSeeds returns the seeds to which this node offers blobs by a protocol.
+// copyingSeeds returns the seeds to which this node offers blobs with the protocol p.
 func (m *mesh) copyingSeeds(p protocol.ID) (ids []peer.ID) {
 	if m.cfg.Seed || p == copies.PrivateProtocol && m.cfg.Seeds.Private == config.PrivateNone {
 		return nil
@@ -56,7 +56,8 @@ func (c copier) copyBlob(ctx context.Context, from peer.ID, b copies.Blob) error
 	if b.Private && !store.IsFile(name) {
 		name, _ = store.Scoped(b.Registry, b.Digest) // without a name, Copy refuses the blob
 	}
-	// A manifest counts as pulled, because layers that were pulled are of no use without it.
+	// A copied manifest counts as pulled and not as a copy, because layers that were pulled are of
+	// no use without it.
 	if !b.Manifest || b.Size > backend.MaxManifest {
 		defer c.store.ExpectCopy(name)()
 	}

@@ -5,15 +5,15 @@
 //
 // # The parts
 //
-// Read node.go, start.go and run.go. One constructor makes each part, and takes the earlier parts
-// that it needs. The first file of a row has the part.
+// Start with node.go, start.go and run.go. Each part has one constructor, which takes the earlier
+// parts that it needs. In the tables below, the first file of each row defines the part.
 //
-// The process outlives restarts, with the sockets, rate limits and history (process.go). openBase
-// makes what is quick to make:
+// The type process outlives restarts. It holds the sockets, the rate limits and the history
+// (process.go). openBase makes the parts that are quick to make:
 //
 //	identity    keys, and who may be a member      identity.go, trust.go, datadir.go
 //	listeners   the open ports                     listen.go
-//	upstream    the way to registries              upstream.go, setupfiles.go, tunnel.go
+//	upstream    the client for registries          upstream.go, setupfiles.go, tunnel.go
 //	front       mirror, hub, gateway and proxy     front.go, port.go, proxy.go, files.go, hub.go,
 //	                                               grantsfile.go
 //	servers     HTTP servers, and their end        servers.go, downloads.go, admin.go, ready.go,
@@ -37,9 +37,9 @@
 //
 // On a seed, openRest also opens the end of the tunnel if that is configured (tunnel.go).
 //
-// Some parts call a part that is made after them. They hold it as a late, which gives it out only
-// when the node is complete. late.go lists all of these. Callbacks within one part are explained at
-// its constructor.
+// Some parts call a part that is made after them. They hold that part in a value of type late,
+// which provides it only once the node is complete. late.go lists all such parts. Callbacks within
+// one part are explained at its constructor.
 //
 // runOnce runs the tasks of the parts in stages, and stops the stages in order. A task returns when
 // its goroutines have ended. Some keep a file up to date (savefile.go, journal.go). At last, all
@@ -78,10 +78,11 @@
 // zonesource). Otherwise it infers the zone from round-trip times (package topology), and first
 // looks for one close by (findmesh.go).
 //
-// Parts get the zone and the identity when they are made. So the node restarts if it infers a new
-// zone, if --zone-from names another one late, or if it gives up an identity that another host has
-// too (twins.go). It waits until no client pulls, stops, and starts again on the same listening
-// sockets, in which clients queue meanwhile (restart.go). The counters of its parts start at 0.
+// Parts get the zone and the identity when they are made. So the node restarts in three cases: it
+// infers a new zone, --zone-from responds late and names another zone, or it gives up an identity
+// that another host has too (twins.go). It waits until no client pulls, stops, and starts again on
+// the same listening sockets, in which clients queue meanwhile (restart.go). The counters of its
+// parts start at 0.
 //
 // # Clients of a starting node
 //

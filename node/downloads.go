@@ -14,7 +14,7 @@ const (
 	maxGapWait = 2 * time.Second
 )
 
-// downloads knows whether clients are getting models or files. It is safe for concurrent use.
+// downloads tracks whether clients are downloading models or files. It is safe for concurrent use.
 type downloads struct {
 	mu            sync.Mutex // guards all fields
 	stopping      bool

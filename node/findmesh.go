@@ -10,8 +10,8 @@ import (
 	"github.com/meshd-project/meshd/node/topology"
 )
 
-// patience is how long clients wait in all because the node has just started: until its parts are
-// made, and until it has found the mesh.
+// patience is the longest time for which clients wait in all because the node has just started.
+// They wait for its parts to be made, and for it to find the mesh.
 const patience = time.Second
 
 const (
@@ -22,11 +22,11 @@ const (
 )
 
 // meshSearch is a starting node's search for the mesh. Clients wait for it, because the node would
-// otherwise read from the registry what members have.
+// otherwise read blobs from the registry that other members have.
 type meshSearch struct {
 	done chan struct{} // closed when the node has found the mesh, or has looked for it long enough
 	once sync.Once
-	over chan struct{} // closed when the patience of clients has ended
+	over chan struct{} // closed when clients have waited long enough
 }
 
 func newMeshSearch() *meshSearch {

@@ -8,7 +8,8 @@ import (
 	"github.com/meshd-project/meshd/node/tags"
 )
 
-// grantsConfig says where the mirror saves what registries have told credentials.
+// grantsConfig says where the mirror saves its grants: which credentials the registries have
+// accepted or refused.
 func grantsConfig(cfg *Config, id *identity) grants.Config {
 	file := grants.File(inDataDir(cfg, config.GrantsFile))
 	wanted := cfg.Mirror.StalePrivate > 0
@@ -24,7 +25,8 @@ func grantsConfig(cfg *Config, id *identity) grants.Config {
 	return grants.Config{Storage: file, Key: id.derivedKey(forGrants), Share: cfg.Mirror.ShareGrants}
 }
 
-// lastRunSavedGrants is false after a run of an earlier release, which saves no refusals.
+// lastRunSavedGrants reports whether the last run has kept the grants file up to date. An earlier
+// release has not, because it saves no refusals.
 func lastRunSavedGrants(cfg *Config) bool {
 	f, err := os.Open(inDataDir(cfg, TagsFile))
 	if err != nil {

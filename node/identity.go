@@ -79,7 +79,7 @@ func openMeshKeys(cfg *Config) (*p2p.Keyring, error) {
 	return p2p.OpenOwnKeyring(inDataDir(cfg, MeshKeyFile))
 }
 
-// What the keys are for that are derived from the node's key.
+// These are the purposes of the keys that derivedKey derives from the node's key.
 const (
 	forTokens = "tokens of the mirror's clients"
 	forGrants = "grants file"

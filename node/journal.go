@@ -11,22 +11,23 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// minOutdated is how many bytes a journalFile may always grow before it is written whole.
+// minOutdated is how many bytes may always be appended to a journalFile before it is rewritten.
 const minOutdated = 64 << 10
 
-// urgentShare bounds the work for urgent changes: they take one part of the time in so many.
+// urgentShare bounds the work for urgent changes: writing them takes at most about 1/urgentShare
+// of the time.
 const urgentShare = 50
 
 // journal is the content of a file in which later records replace earlier ones.
 type journal interface {
-	// Text returns all records that count.
+	// Text returns all current records.
 	Text() []byte
 	// Changes returns the records to append to what Text and Changes have returned so far.
 	Changes() []byte
 }
 
-// journalFile appends changes to a file, and writes the file whole when it has doubled. So a change
-// costs the same however long the file is.
+// journalFile appends changes to a file, and rewrites the file when its size has doubled. So the
+// average cost of a change does not depend on the length of the file.
 type journalFile struct {
 	path     string
 	content  journal
@@ -36,9 +37,10 @@ type journalFile struct {
 	stale    bool // it may lack changes, or end in the middle of a record
 }
 
-// saveJournal keeps a file up to date until ctx is done. It leaves a file without outdated records. A
-// failed write is logged and made up for after the next interval. When urgent gets a value, the
-// changes are written at once, so that they outlast the process, and synced after the interval.
+// saveJournal keeps a file up to date until ctx is done, and then removes the outdated records
+// from it. A failed write is logged and tried again after the next interval. When urgent gets a
+// value, the changes are written at once, so that they survive the end of the process. They are
+// synced after the interval.
 func saveJournal(ctx context.Context, path string, interval time.Duration, content journal, urgent <-chan struct{}) error {
 	text := content.Text()
 	f := journalFile{path: path, content: content, whole: len(text)}

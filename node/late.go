@@ -14,7 +14,7 @@ import (
 	"github.com/meshd-project/meshd/node/logins"
 )
 
-// lateParts lists all that a part needs of a part that is made after it. takeOver sets them when the
+// lateParts lists the parts that are used by parts made before them. takeOver sets them when the
 // node is complete, before any task runs. If the start fails or is abandoned, they are never set.
 type lateParts struct {
 	mesh     *late[*mesh]              // for seedTunnel, ownPorts and meshCallbacks
@@ -65,8 +65,9 @@ func (l *late[T]) await(ctx context.Context) (part T, ok bool) {
 	return l.get()
 }
 
-// meshCallbacks is how the mesh calls what is made after it. The libp2p host has connections, and so
-// calls, before the node is complete. Changes of members come only from tasks, so none is lost.
+// meshCallbacks lets the mesh call parts that are made after it. The libp2p host gets connections
+// before the node is complete, and its calls do nothing until then. No change of a member is lost,
+// because only tasks report such changes, and they start later.
 type meshCallbacks struct {
 	mesh     *late[*mesh]
 	exchange *late[*exchange.Exchange]

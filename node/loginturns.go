@@ -24,8 +24,8 @@ const (
 	counterLookupWait = 200 * time.Millisecond
 )
 
-// openLoginTurns makes this node count the failed logins of those that trust it, and returns how
-// it takes turns itself.
+// openLoginTurns makes this node count the failed logins of the nodes that trust it. It returns
+// the part with which this node asks for turns for its own logins.
 func openLoginTurns(cfg *Config, m *mesh, c *closers) *logins.Turns {
 	trusted := tagPeers{cfg.Mirror.TagPeers, m}
 	counter := logins.NewCounter(func(ctx context.Context, id peer.ID) bool {
@@ -45,8 +45,8 @@ func openLoginTurns(cfg *Config, m *mesh, c *closers) *logins.Turns {
 	})
 }
 
-// findCounters returns the trusted nodes. A node that has none counts for itself, because it may
-// be the first node, which the others trust.
+// findCounters returns the trusted nodes, which count failed logins. If there are none, it returns
+// this node, because this may be the first node, which the others trust.
 func findCounters(ctx context.Context, trusted tagPeers, started time.Time) []peer.ID {
 	expected := len(trusted.mesh.cfg.P2P.Bootstrap) > 0 && slices.Contains(trusted.names, tagPeersBootstrap)
 	for {
@@ -60,8 +60,8 @@ func findCounters(ctx context.Context, trusted tagPeers, started time.Time) []pe
 	}
 }
 
-// loginCounters spares logins the wait for a lookup, which takes seconds if a trusted node is
-// dead.
+// loginCounters remembers the last result of findCounters. Logins use that if a new lookup is
+// slow, as it is if a trusted node is dead.
 type loginCounters struct {
 	lookUp  func() []peer.ID
 	lookups singleflight.Group
@@ -87,8 +87,8 @@ func (l *loginCounters) get(ctx context.Context) []peer.ID {
 	return ids
 }
 
-// lateLoginTurns implements origin.LoginTurns. Until the node is complete it serves only clients,
-// so nothing waits.
+// lateLoginTurns implements origin.LoginTurns. It gives every turn at once until the node is
+// complete, because the node serves only clients until then.
 type lateLoginTurns struct{ turns *late[*logins.Turns] }
 
 func (l lateLoginTurns) Take(ctx context.Context, login origin.Login) (origin.LoginTurn, error) {

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// noMemoryLimit is less than the number by which version 1 of cgroups says that there is no limit.
+// noMemoryLimit is the value from which a limit counts as none. Version 1 of cgroups reports an
+// even larger number if there is no limit.
 const noMemoryLimit = 1 << 60
 
 // memoryLimit returns the lowest memory limit of this process's cgroup and those above it, in bytes, or
@@ -24,7 +25,7 @@ func memoryLimit(root fs.FS) (limit int64) {
 		} else if controllers != "" {
 			continue
 		}
-		for name := range strings.SplitSeq(group, "/") { // first "": a container sees its own group there
+		for name := range strings.SplitSeq(group, "/") { // the first name is "", which is where a container sees its own group
 			dir = path.Join(dir, name)
 			text, _ := fs.ReadFile(root, path.Join(dir, file))
 			n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)

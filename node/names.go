@@ -35,14 +35,15 @@ func openNameService(cfg *Config, id *identity, f *front, up *upstream, m *mesh,
 	return s
 }
 
-// A search for blobs asks all members of a mesh of up to maxAskedAll. In a larger mesh it asks
-// maxAskedSeeds, and the providers in the DHT.
+// A search for blobs asks all members if the mesh has at most maxAskedAll. In a larger mesh it
+// asks maxAskedSeeds seeds, and the providers in the DHT.
 const (
 	maxAskedAll   = 32
 	maxAskedSeeds = 8
 )
 
-// likelyHolders is fleet.Finder.Likely: all members of a small mesh, or else the nearest seeds.
+// likelyHolders implements fleet.Finder.Likely. It returns all members of a small mesh, or else
+// the nearest seeds.
 func (m *mesh) likelyHolders() (holders []peer.AddrInfo, all bool) {
 	members := m.seeds.with(fleet.Protocol)
 	members = members[:min(len(members), maxAskedSeeds)]

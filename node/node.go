@@ -36,9 +36,9 @@ type node struct {
 // the node restarts within this process once nothing is being pulled; clients that connect
 // meanwhile wait in the listen queue.
 //
-// The order of the start is in openParts, the order of the stop in runOnce. If ctx ends during the
-// start, Run does not wait for a slow disk: the process may end at once, else the parts close when all
-// are made.
+// The order of the start is in openParts, and the order of the stop in runOnce. If ctx ends during
+// the start, Run does not wait for a slow disk. The process may then end at once. If it goes on,
+// the parts are closed once all are made.
 func Run(ctx context.Context, cfg Config) error {
 	n, err := build(ctx, cfg)
 	if err == nil {

@@ -38,8 +38,8 @@ type preheatService struct {
 	server   *http.Server    // nil without --preheat-addr
 }
 
-// openPreheatService makes the service. The keeper starts jobs, and jobs ask the keeper for their turn.
-// They do so only from their Run methods, and so never before s has all its fields.
+// openPreheatService makes the service. The keeper starts jobs, and jobs ask the keeper for their
+// turn. Both happen only in their Run methods, and so never before s has all its fields.
 func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk, m *mesh, census *fleet.Census, search *meshSearch, f *front, b *blobs) (_ *preheatService, err error) {
 	c, s := cfg.Preheat, new(preheatService)
 	var runtime preheat.Runtime
@@ -58,7 +58,8 @@ func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk,
 		Fetching: resolver.Fetching,
 		Turn:     func(ctx context.Context, image string) func() { return s.keeper.Turn(ctx, image) },
 		Confirm: func(ctx context.Context, owner peer.ID, image string, wish int64) error {
-			// The operator's command ends a pause of logins on each node that has to keep the image.
+			// The operator's command ends the pause of this node's login, on each node that has to
+			// keep the image.
 			kept, err := preheat.ParseImage(image, cfg.Mirror.DefaultRegistry)
 			if err != nil {
 				return err

@@ -26,7 +26,8 @@ const proxyDialTimeout = 30 * time.Second
 func newProxy(cfg *Config, ca *proxy.CA, f *front, client *origin.Client, own ownPorts) (*proxy.Proxy, error) {
 	c := proxy.Config{Rules: cfg.Proxy.Rules, CA: ca, DialTimeout: proxyDialTimeout, ConnState: f.conns.SetState, Access: f.mirror.Names()}
 	setup := &setupFiles{dir: cfg.Origin.SetupDir, mirrorAddr: own.listeners.mirror.Addr()}
-	// Direct traffic takes the way that the client took before setup, whatever proxy the node has.
+	// Traffic that is passed through takes the route that the client took before setup, whatever
+	// proxy the node itself has.
 	none, err := route.New(httpproxy.Config{}, net.DefaultResolver)
 	if err != nil {
 		return nil, err

@@ -14,9 +14,9 @@ import (
 const joinTimeout = 10 * time.Second
 
 // awaitMesh waits until the node is ready for pulls: the search for the mesh has ended, and the
-// node is connected to all members that it needs (joining returns false). Earlier the node would
-// ask too few others, and read from the registry what they have. awaitMesh returns false if ctx ends
-// first.
+// node is connected to all members that it needs (joining returns false). Before that, the node
+// would ask too few peers, and read blobs from the registry that they have. awaitMesh returns
+// false if ctx ends first.
 func awaitMesh(ctx context.Context, searched <-chan struct{}, joining func() bool) bool {
 	select {
 	case <-searched:

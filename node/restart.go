@@ -17,7 +17,7 @@ import (
 // node therefore stops, and starts again within the process.
 
 const (
-	zoneRetry = 5 * time.Second // between two questions to a source of the zone that does not answer
+	zoneRetry = 5 * time.Second // between two requests to a zone source that does not respond
 
 	idlePoll  = 2 * time.Second
 	idlePolls = 3 // the node restarts when it was idle at this many polls in a row
@@ -136,8 +136,9 @@ func (r *restarter) retryZoneSource(ctx context.Context) error {
 	return nil
 }
 
-// restartWhenIdle waits until the node has inferred another zone, or needs another identity, and is
-// idle. Then it restarts the node. One that is never idle stays as it is until the process ends.
+// restartWhenIdle waits until the node has inferred another zone, or needs another identity, and
+// is idle. Then it restarts the node. A node that is never idle keeps its zone and identity until
+// the process ends.
 func (r *restarter) restartWhenIdle(ctx context.Context, status func() exchange.Status) error {
 	for {
 		select {

@@ -16,16 +16,16 @@ import (
 )
 
 const (
-	// maxSeedLogins is for how many registries a seed reads private blobs. Peers remember only 128
-	// protocols of a node.
+	// maxSeedLogins is the most registries from which a seed reads private blobs. Each needs a
+	// protocol (loginProtocol), and peers remember only 128 protocols of a node.
 	maxSeedLogins = 64
 	// loginTime is how long a seed waits for its credentials, and how long it reuses the outcome.
 	// Reading them may start a credential helper.
 	loginTime = 5 * time.Second
 )
 
-// loginProtocol returns the protocol that a seed lists if it has credentials for a registry. It has
-// no messages.
+// loginProtocol returns the protocol that a seed advertises to show that it has credentials for a
+// registry. The protocol has no messages.
 func loginProtocol(registry string) protocol.ID {
 	return protocol.ID("/meshd/login/1/" + oci.Canonical(registry))
 }

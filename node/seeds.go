@@ -12,8 +12,8 @@ import (
 	"github.com/meshd-project/meshd/node/topology"
 )
 
-// seedTable has the other seeds that can be used now. Requests of clients read it, for which the
-// table of all members is too large. It is safe for concurrent use.
+// seedTable has the other seeds that can be used now. It exists because the table of all members
+// is too large to read for each request of a client. It is safe for concurrent use.
 type seedTable struct {
 	host    host.Host
 	members sync.Map // topology.Member by peer.ID

@@ -31,8 +31,8 @@ const (
 	maxAdminConns  = 256 // also for --preheat-addr and --metrics-addr
 )
 
-// servers runs the HTTP servers of a node. Those for operators answer from the beginning. Clients
-// wait in the listen queue until the node is complete, but no longer than patience.
+// servers runs the HTTP servers of a node. The servers for operators respond from the beginning.
+// Clients wait in the listen queue until the node is complete, but no longer than patience.
 type servers struct {
 	listeners *listeners
 	proxy     *proxy.Proxy

@@ -21,14 +21,16 @@ const (
 	clientsPoll      = 20 * time.Millisecond
 )
 
-// clientAddresses returns the addresses whose sockets systemd keeps, by flag. Peers and operators
-// should notice at once that the node is away.
+// clientAddresses returns the addresses whose sockets systemd keeps open during a restart, by
+// flag. The other sockets close, because peers and operators should notice at once that the node
+// is down.
 func clientAddresses(cfg *Config) map[string]string {
 	return map[string]string{"mirror-addr": cfg.Mirror.Addr, "models-addr": cfg.Mirror.ModelsAddr}
 }
 
 // inherit takes over the sockets of the previous process. Call it only after the first reads from
-// disk: if those hang, the store sends the waiting clients away.
+// disk. If those reads hang, the sockets are still in systemd's store, which turns the waiting
+// clients away.
 func (p *process) inherit() {
 	p.requests = systemd.NewRequests(p.fdStore, howLongToKeep)
 	for flag, l := range p.fdStore.TakeListeners(clientAddresses(&p.cfg)) {
@@ -43,7 +45,8 @@ func (p *process) releaseListeners() {
 	}
 }
 
-// howLongToKeep says what the client of a request needs to survive the end of this process.
+// howLongToKeep returns how long systemd has to keep the connection of a request, so that the
+// client survives the end of this process.
 func howLongToKeep(r *http.Request) systemd.Keep {
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	part := r.Header.Get("Range")
@@ -60,8 +63,9 @@ func howLongToKeep(r *http.Request) systemd.Keep {
 	return systemd.Never
 }
 
-// leaveToSuccessor ends the service for clients. Resuming costs time and not every client can, so
-// the node first goes on serving until a moment without requests, or until ctx ends.
+// leaveToSuccessor stops serving clients, and leaves them to the next process. Resuming a download
+// costs time, and not every client can do it. So the node first goes on serving until there is a
+// moment without requests, or until ctx ends.
 func (b *base) leaveToSuccessor(ctx context.Context) error {
 	b.front.mirror.DrainForRestart()
 	b.front.mirror.Finish(ctx)

@@ -14,7 +14,7 @@ const (
 	tagPeersNone      = "none"
 )
 
-// tagPeers knows the nodes that this node trusts with what a tag names.
+// tagPeers knows the nodes that this node trusts to resolve tags.
 type tagPeers struct {
 	names []string // from --tag-peers
 	mesh  *mesh
@@ -35,8 +35,8 @@ func (t tagPeers) all(ctx context.Context) []peer.ID {
 	return slices.Compact(out)
 }
 
-// among returns those of some nodes that are trusted. They need not be known members, because a node
-// of a large mesh knows few members of other zones.
+// among returns the trusted nodes among nodes. They need not be known members, because a node of a
+// large mesh knows few members of other zones.
 func (t tagPeers) among(ctx context.Context, nodes []peer.AddrInfo) (out []peer.ID) {
 	var others []peer.AddrInfo
 	for _, p := range nodes {

@@ -26,10 +26,10 @@ func openTraces(cfg *Config, m *mesh, c *closers) *tracing.Tracer {
 	return t
 }
 
-// traceRequest begins the span for a request of a client for a blob or manifest. The caller calls
-// end with what the client has got. If the client does not say to which trace its request belongs,
-// all requests for a repository are one trace until there was none for a while: container clients
-// send many for an image.
+// traceRequest begins the span for a client's request for a blob or manifest. The caller calls end
+// with what the client has got. Container clients send many requests for an image. So if a client
+// does not name a trace, all requests for a repository form one trace, which ends after a pause in
+// them.
 func traceRequest(ctx context.Context, t *tracing.Tracer, r *http.Request) (_ context.Context, end func(status int, bytes int64)) {
 	path, kind, content := splitRequest(r)
 	if t == nil || kind == "" {
@@ -81,11 +81,11 @@ func endRequest(span trace.Span, status int) {
 	span.End()
 }
 
-// registryTracer traces questions to registries.
+// registryTracer traces requests to registries.
 type registryTracer struct{ traces *late[*tracing.Tracer] }
 
-// ask starts the span of a question to a registry, such as whether a client may read a blob.
-// The function that it returns ends the span.
+// ask starts the span of a request to a registry, such as the check whether a client may read a
+// blob. The function that it returns ends the span.
 func (t registryTracer) ask(ctx context.Context, method string) (context.Context, func(*http.Response, error)) {
 	traces, _ := t.traces.get()
 	if traces == nil {

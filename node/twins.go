@@ -19,10 +19,11 @@ import (
 	"github.com/meshd-project/meshd/node/p2p"
 )
 
-// Hosts that are copies of one virtual machine have one identity key, so the mesh takes them for one
-// node. A node gives up its identity only if both are true: another running host has it too, and the
-// key was made on another machine. So it outlives everything that happens to a single host: upgrades,
-// reboots, new containers, new machine ids, and backups that replace a lost host.
+// Hosts that are copies of one virtual machine have the same identity key, so the mesh takes them
+// for one node. Such hosts are called twins. A node gives up its identity only if another running
+// host has it too, and the key was made on another machine. So an identity survives everything
+// that happens to a single host: upgrades, reboots, new containers, new machine ids, and backups
+// that replace a lost host.
 
 const (
 	maxSuspects  = 16               // addresses waiting to be checked
@@ -103,8 +104,8 @@ func (t *twins) watch(ctx context.Context) error {
 	}
 }
 
-// isTwin reports whether another process with this node's identity answers at an address. An address
-// of this node itself is none, even if it leads back here over a router.
+// isTwin reports whether another process with this node's identity answers at an address. It
+// returns false if the address leads to this node itself, even through a router.
 func (t *twins) isTwin(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, twinTimeout)
 	defer cancel()
@@ -136,8 +137,9 @@ func (t *twins) replaceIdentity(addr string) bool {
 	return true
 }
 
-// checkMachine notes in a file for which machine the identity was made, or finds out that it was made
-// for another one. hadIdentity says whether there was an identity before this start.
+// checkMachine reports whether the identity was made on another machine. If the identity is new,
+// or the file does not exist, it records this machine in the file. hadIdentity says whether there
+// was an identity before this start.
 func checkMachine(path string, hadIdentity bool) (copied bool) {
 	here := machine()
 	saved, err := os.ReadFile(path)
@@ -154,8 +156,9 @@ func checkMachine(path string, hadIdentity bool) (copied bool) {
 	return false
 }
 
-// machine returns a text that differs between this host and a copy of it: a hash of the machine id,
-// which systemd asks to keep private, and the host name. Each may be missing, or equal on both.
+// machine returns a text that differs between this host and a copy of it. It is a hash of the
+// machine id and the host name, because systemd asks to keep the id private. Both are used because
+// either may be missing, or equal on the two hosts.
 func machine() string {
 	h := sha256.New()
 	h.Write([]byte("meshd machine\x00"))

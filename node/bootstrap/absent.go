@@ -9,7 +9,8 @@ import (
 	"github.com/meshd-project/meshd/node/topology"
 )
 
-// Absent returns the saved members that are no members now, with or without a goodbye.
+// Absent returns the saved members that are not in the mesh now, whether or not they have said
+// goodbye.
 func (b *Bootstrapper) Absent() []Saved {
 	members := b.cfg.Members()
 	b.saved.update(members, time.Now())
@@ -25,8 +26,8 @@ func (b *Bootstrapper) NoteGoodbye(id peer.ID) {
 	b.saved.changeLost(id, func(m *Saved) { m.Left = true })
 }
 
-// WriteOff notes that the operator has given a lost member up at some time. The node still tries
-// that member, and expects it again once it has been back.
+// WriteOff records that the operator has given up on a lost member at the time at. The node still
+// tries to reach that member, and expects it again once it has been back.
 func (b *Bootstrapper) WriteOff(id peer.ID, at time.Time) {
 	b.saved.changeLost(id, func(m *Saved) { m.Expected, m.WrittenOff = false, at })
 }
@@ -46,8 +47,9 @@ func (s *savedMembers) changeLost(id peer.ID, change func(*Saved)) {
 	}
 }
 
-// isReplacedBy reports whether a member is the same host with another identity, as after a new
-// installation. The address alone does not tell: private networks use the same ones.
+// isReplacedBy reports whether other is the same host with a new identity, as after a new
+// installation. The address alone does not prove that, because private networks use the same
+// addresses.
 func (m *Saved) isReplacedBy(other topology.Member) bool {
 	return other.Connected && other.ID != m.ID && (other.Zone == m.Zone || other.Agent.Host == m.Host) &&
 		len(m.Addrs) > 0 && slices.ContainsFunc(other.Addrs, m.Addrs[0].Equal)

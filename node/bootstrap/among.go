@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	// minLookupPause is the least time between two look-ups of a name for questions of trust.
+	// minLookupPause is the least time between two look-ups of a name that decide which nodes are
+	// trusted.
 	minLookupPause = time.Second
 	maxRemembered  = 1024 // nodes in Bootstrapper.foundAt, and in Bootstrapper.unnamedSince
 )
 
-// NamedAmong returns those of some nodes that are at any of the configured addresses. The
-// addresses that a node claims only say where to look: it has to answer there.
+// NamedAmong returns those of nodes that are at one of the configured addresses. An address that a
+// node claims only says where to look: the node has to answer there.
 func (b *Bootstrapper) NamedAmong(ctx context.Context, nodes []peer.AddrInfo) []peer.ID {
 	if len(nodes) == 0 {
 		return nil
@@ -42,9 +43,10 @@ func (b *Bootstrapper) NamedAmong(ctx context.Context, nodes []peer.AddrInfo) []
 	return slices.DeleteFunc(found, func(id peer.ID) bool { return id == "" })
 }
 
-// targetsFor returns configured addresses, among them all at which some nodes may be. A look-up
-// counts for namedTTL. But a node that it lacks may be new, so the names are then looked up again:
-// at once, and less often the longer that node has been lacking.
+// targetsFor returns configured addresses, including all at which one of nodes may be. It normally
+// reuses a look-up for namedTTL. But a node that the look-up lacks may be new, so targetsFor then
+// looks the names up again. It does so at once the first time, and less often the longer that node
+// has been missing.
 func (b *Bootstrapper) targetsFor(ctx context.Context, nodes []peer.AddrInfo) []target {
 	ips := make(map[netip.Addr]bool)
 	for _, n := range nodes {

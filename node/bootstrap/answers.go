@@ -11,14 +11,14 @@ import (
 	"github.com/meshd-project/meshd/node/p2p"
 )
 
-// answers remembers what came from each address. The zero value is empty. It may be used
-// concurrently.
+// answers remembers which node has answered at each address. The zero value is empty. It may be
+// used concurrently.
 type answers struct {
 	mu     sync.Mutex // guards byAddr
 	byAddr map[string]answer
 }
 
-// answer is what came from an address.
+// answer is the last result of contacting an address.
 type answer struct {
 	id      peer.ID // the node that answered last; "" if none has
 	at      time.Time

@@ -2,9 +2,9 @@
 //
 // It connects to the addresses that the operator gave by --bootstrap (spec.go, targets.go,
 // bootstrap.go). It looks them up again every few seconds, so it finds a node that has replaced
-// another one (answers.go). If there are many addresses, it does so every two minutes. While the
-// name server does not answer, it asks more than once a second (lookup.go), and goes by the last
-// answers, also those of an earlier run (lastnames.go).
+// another one (answers.go). If there are many addresses, it looks them up every two minutes. While
+// the name server does not respond, it asks more than once a second (lookup.go), and uses the last
+// responses, including those of an earlier run (lastnames.go).
 //
 // The nodes at these addresses are the ones that a node trusts by default: named.go chooses a few of
 // them, and among.go tells whether a node is one. All callers share the look-ups of a name. If a

@@ -18,14 +18,16 @@ import (
 // A name server that has more sends a part of them, and Go's resolver does not tell us so.
 const (
 	ipv4Record, ipv6Record = 16, 28 // bytes
-	fullResponse           = 64000  // bytes of records from which a response may lack some
+	fullResponse           = 64000  // a response with this many bytes of records is full: it may lack addresses
 
 	maxQueries = 24              // in one look-up, if the responses are full
-	keepUnseen = 8 * time.Minute // how long an address counts although full responses lack it
-	// fullPause is how long a full response serves callers who miss no address in it. Each node of
-	// a large cluster asks for that name, so the name server's work grows with the square.
+	keepUnseen = 8 * time.Minute // how long an address is kept although full responses lack it
+	// fullPause is how long a full DNS response is reused, unless a caller needs an address that
+	// it lacks. Every node of a large cluster looks that name up, so the name server's work grows
+	// with the square of the cluster's size.
 	fullPause = 2 * time.Minute
-	// fewChanges is the share of a full response that may be news without causing another query.
+	// fewChanges is the share of a full response that may consist of changed addresses without
+	// causing another query.
 	fewChanges = 0.01
 )
 
@@ -77,11 +79,11 @@ type hostName struct {
 	seen map[endpoint]time.Time // when each was last in a response; zero if in an earlier run
 }
 
-// need says which look-up is good enough for a caller.
+// need says what a caller requires of a look-up, so that an earlier one can be reused.
 type need struct {
 	maxAge time.Duration
-	// lacks reports whether the addresses of a name lack one that the caller expects. It may then
-	// be among those that full responses have left out.
+	// lacks reports whether the known addresses of a name lack one that the caller expects. Full
+	// responses may have left that address out.
 	lacks func(*hostName) bool
 }
 
@@ -95,9 +97,9 @@ func newHostName() *hostName {
 	return &hostName{turn: make(chan struct{}, 1), seen: make(map[endpoint]time.Time)}
 }
 
-// refresh looks the name up, unless an earlier look-up meets the need. That may be one which has
-// ended while the caller waited. It returns the error of the look-up that counts. After an error
-// the earlier addresses stay.
+// refresh looks the name up, unless an earlier look-up meets the need. That includes a look-up
+// that has ended while the caller waited. refresh returns the error of the look-up that it has
+// made or reused. After an error the earlier addresses stay.
 func (n *hostName) refresh(ctx context.Context, need need, query queryFunc) error {
 	called := time.Now()
 	select {
@@ -126,8 +128,8 @@ func (n *hostName) meets(need need, at time.Time) bool {
 	return at.Sub(n.completed) < need.maxAge
 }
 
-// lookUp queries the name server until it has all addresses, or enough for the need. When the first
-// full response comes, only all are enough. turn is held.
+// lookUp queries the name server until it has all addresses, or enough for the need. The first
+// time that a response is full, it goes on until it has all. turn is held.
 func (n *hostName) lookUp(ctx context.Context, need need, query queryFunc) error {
 	wasFull := n.full
 	for queries := 1; ; queries++ {

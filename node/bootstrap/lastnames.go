@@ -16,9 +16,10 @@ import (
 // nameComment begins a line of the peers file that says where a name has led.
 const nameComment = "# name "
 
-// lastNames remembers where each host name in --bootstrap has led last, also over a restart. The nodes
-// there stay trusted while the name cannot be resolved: a site may lose its name server together with
-// its registry. The zero value is empty. It may be used concurrently.
+// lastNames remembers the last addresses of each host name in --bootstrap, also across a restart.
+// The nodes at these addresses stay trusted while the name cannot be resolved, because a site may
+// lose its name server together with its registry. The zero value is empty. It may be used
+// concurrently.
 type lastNames struct {
 	mu     sync.Mutex // guards byName
 	byName map[string]*hostName
@@ -56,8 +57,8 @@ func (l *lastNames) parse(text []byte) {
 	}
 }
 
-// withIDs adds the ids of the nodes that have answered at some addresses. Another node that gets such
-// an address is not the one that the name has led to.
+// withIDs adds to each target the id of the node that has answered at its address. So another node
+// that gets the address later is not taken for the node that the name has led to.
 func (b *Bootstrapper) withIDs(targets []target) (out []target) {
 	for _, t := range targets {
 		out = append(out, target{t.addr, cmp.Or(t.id, b.answers.of(t.addr).id)})
@@ -81,9 +82,10 @@ func (b *Bootstrapper) lastNamesText() string {
 	return strings.Join(lines, "")
 }
 
-// trustedTargets is targets for questions of trust. It returns only the wanted addresses of a name,
-// and looks the name up only if the last result does not meet the need. If the name server fails
-// or is slow, the last result counts at any age.
+// trustedTargets returns the addresses of --bootstrap that decide which nodes are trusted. Unlike
+// targets, it returns only the wanted addresses of a name, and looks the name up only if the last
+// result does not meet the need. If the name server fails or is slow, it uses the last result,
+// however old that is.
 func (b *Bootstrapper) trustedTargets(ctx context.Context, need need, wanted func(endpoint) bool) []target {
 	targets, _ := b.targetsBy(ctx, func(ctx context.Context, t target) ([]target, error) {
 		return b.resolveTrusted(ctx, t, need, wanted), nil

@@ -7,8 +7,8 @@ import (
 	"github.com/meshd-project/meshd/node/p2p"
 )
 
-// ManyAddrs is the number of addresses from which a name server may list only a part of a name's
-// hosts. The kube-dns of GKE lists no more than these for a headless Service.
+// ManyAddrs is the number of addresses from which a name server may list only some of a name's
+// hosts. The kube-dns of GKE lists at most this many for a headless Service.
 const ManyAddrs = 1000
 
 // Listing says which hosts --bootstrap leads to, if it has a name with many addresses.
@@ -19,8 +19,9 @@ type Listing struct {
 	IPs map[netip.Addr]bool
 }
 
-// Listing looks the names of --bootstrap up. If their addresses lack the host whose addresses isOwn
-// knows, it merges all that the name server gives. ok is false unless a name has ManyAddrs or more.
+// Listing looks the names of --bootstrap up. isOwn recognises this host's addresses. If the known
+// addresses lack this host, Listing merges further responses of the name server. ok is false
+// unless a name has ManyAddrs or more.
 func (b *Bootstrapper) Listing(ctx context.Context, isOwn func(netip.Addr) bool) (l Listing, ok bool) {
 	lacks := func(name *hostName) bool {
 		return !name.hasAny(func(e endpoint) bool { return isOwn(e.addr.Addr()) })

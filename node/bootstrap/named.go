@@ -49,8 +49,9 @@ func (b *Bootstrapper) Named(ctx context.Context) []peer.ID {
 	return slices.Clone(n.ids)
 }
 
-// namedTargets returns up to maxNamed of the configured addresses. It gives up one of those that it
-// returned before only after a complete look-up, because a full response may lack it by chance.
+// namedTargets returns up to maxNamed of the configured addresses. before is its previous result.
+// It drops one of those addresses only after a complete look-up, because a full response may lack
+// it by chance.
 func (b *Bootstrapper) namedTargets(ctx context.Context, before []target) []target {
 	ctx, cancel := b.firstName.limit(ctx)
 	defer cancel()

@@ -28,8 +28,8 @@ const (
 	writtenOffComment = "# written off "
 )
 
-// seenPrecision is how exact the times of connected members are in the file, so that it is not
-// written again and again.
+// seenPrecision is the precision of the times of connected members in the file. It is coarse, so
+// that the file rarely has to be rewritten.
 const seenPrecision = time.Hour
 
 // PeersFile returns the content of the peers file, which the node uses to find the mesh after a
@@ -50,7 +50,7 @@ func (b *Bootstrapper) PeersFile() []byte {
 	return append(text, names...)
 }
 
-// LastPeersFile is PeersFile for a node that stops, and so cannot wait.
+// LastPeersFile is PeersFile without the pause, for a node that stops.
 func (b *Bootstrapper) LastPeersFile() []byte {
 	b.saving.done(0)
 	return b.PeersFile()

@@ -21,8 +21,8 @@ const (
 	maxEntrances   = 16
 )
 
-// rejoin tries saved members that are lost, until ctx is done. A round does not wait for the one
-// before, in which addresses may not answer.
+// rejoin tries to reach the saved members that are lost, until ctx is done. A round does not wait
+// for the previous one, whose dials may hang.
 func (b *Bootstrapper) rejoin(ctx context.Context) {
 	var tries sync.WaitGroup
 	defer tries.Wait()
@@ -46,8 +46,8 @@ func (b *Bootstrapper) rejoin(ctx context.Context) {
 	}
 }
 
-// trySaved connects to whichever members answer at the addresses of a lost one. It forgets that
-// one if others answer at all of them, or if this node refuses it.
+// trySaved connects to whichever members answer at the addresses of the lost member m. It forgets
+// m if other members answer at all of its addresses, or if this node refuses it.
 func (b *Bootstrapper) trySaved(ctx context.Context, m Saved) {
 	ids, errs := make([]peer.ID, len(m.Addrs)), make([]error, len(m.Addrs))
 	var wg sync.WaitGroup
@@ -94,7 +94,7 @@ func (b *Bootstrapper) setConfigured(targets []target) {
 }
 
 // tellEntrances calls Config.Entrances with the addresses of --bootstrap. A node without any, such
-// as the first one, goes by the addresses with which members came to it.
+// as the first one, uses the addresses from which members have connected to it.
 func (b *Bootstrapper) tellEntrances() {
 	var ips []netip.Addr
 	if configured := b.configured.Load(); configured != nil {

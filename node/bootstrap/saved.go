@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	maxSaved      = 64 // members that are there, and as many lost ones
+	maxSaved      = 64 // the most current members that are saved, and also the most lost ones
 	maxSavedAddrs = 4  // of one member
 	keepLost      = 7 * 24 * time.Hour
 
@@ -27,8 +27,8 @@ const (
 	pauseShare = 200
 	minPause   = 3 * time.Second
 	maxPause   = 5 * time.Minute
-	// vitalPause is the longest pause for a seed, for a member of a zone of which none is
-	// connected, and for everybody while this node is alone.
+	// vitalPause is the longest pause between two tries of a seed, or of a member of a zone to
+	// which this node has no connection. While this node is alone, it applies to all members.
 	vitalPause = 15 * time.Second
 )
 
@@ -42,8 +42,9 @@ type Saved struct {
 	Seen  time.Time
 	Lost  bool // it is no member now, or does not answer
 	Left  bool // it has said goodbye since it was last connected
-	// Expected means that the member should be there, unless it has left. That is not so if it is
-	// replaced or written off, or comes from the file of a release that did not note goodbyes.
+	// Expected means that the member should be in the mesh, unless it has left. It is false if the
+	// member was replaced or written off, or comes from the file of a release that did not record
+	// goodbyes.
 	Expected   bool
 	WrittenOff time.Time // when the operator gave it up; zero if not
 
@@ -54,8 +55,8 @@ type Saved struct {
 	foreign bool
 }
 
-// savedMembers remembers members beyond their presence in the mesh, and says when to try the lost
-// ones. It may be used concurrently.
+// savedMembers remembers members even after they have left the mesh, and decides when to try the
+// lost ones. It may be used concurrently.
 type savedMembers struct {
 	mu    sync.Mutex
 	byID  map[peer.ID]*Saved
@@ -121,8 +122,8 @@ func addrsToSave(m topology.Member, old *Saved) []multiaddr.Multiaddr {
 	return addrs[:min(len(addrs), maxSavedAddrs)]
 }
 
-// trim forgets members that have been away for too long, or are too many. A node that is alone
-// forgets none for their age, because it may be the one that was away. mu is held.
+// trim forgets members that have been away for too long, and those beyond maxSaved. A node that is
+// alone forgets none because of their age, since it may be the one that was away. mu is held.
 func (s *savedMembers) trim(now time.Time) {
 	count := make(map[bool]int)
 	for _, m := range s.sorted() {

@@ -6,12 +6,12 @@ import (
 )
 
 const (
-	freeItems = 256                   // members and addresses that work may go through as often as it likes
-	itemPause = 10 * time.Millisecond // for each further one
+	freeItems = 256                   // up to this many members or addresses, the work needs no pause
+	itemPause = 10 * time.Millisecond // the pause for each further item
 )
 
-// throttle makes regular work that goes through all members or addresses rarer as their number
-// grows, so that its share of the CPU stays the same. The zero value is due.
+// throttle slows down periodic work that visits all members or addresses as their number grows, so
+// that its share of the CPU stays the same. The zero value is due.
 type throttle struct{ next atomic.Pointer[time.Time] }
 
 func (t *throttle) isDue() bool {

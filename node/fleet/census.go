@@ -27,18 +27,20 @@ const listProtocol protocol.ID = "/meshd/members/1"
 const (
 	censusTimeout = 2 * patience
 	countTimeout  = 2 * time.Second
-	listersAtOnce = 2  // of a zone: one of them may be new, and know only a part of it
-	maxListers    = 16 // of a zone that are tried
-	maxLists      = 32 // that a node sends at the same time
-	// zoneRelays is how many relays a zone has, if it has enough members. All nodes hear of all relays,
-	// so a zone of which fewer members are known has no others. Only a node of a large mesh may
-	// not have heard of them yet.
+	// listersAtOnce is how many members of a zone are asked at once. One is not enough, because it
+	// may be new and know only a part of its zone.
+	listersAtOnce = 2
+	maxListers    = 16 // the most members of a zone that are asked
+	maxLists      = 32 // the most lists that a node sends at once
+	// zoneRelays is how many relays a zone has, if it has enough members. All nodes hear of all
+	// relays. So if a node knows fewer members of a zone than this, it knows them all. That does
+	// not hold in a large mesh, where a node may not have heard of the relays yet.
 	zoneRelays = 4
 )
 
-// Census finds all members of the mesh. In a large mesh a node knows only a few members of each other
-// zone, so it asks those for the rest. It does not keep what they say. The methods may be called from
-// any goroutine.
+// Census finds all members of the mesh. In a large mesh a node knows only a few members of each
+// other zone, so it asks those for the rest. It does not cache their lists. The methods may be
+// called from any goroutine.
 type Census struct {
 	Host   host.Host
 	Zone   string
@@ -94,8 +96,9 @@ func (c *Census) Take(ctx context.Context) (members []topology.Member, incomplet
 	return slices.SortedFunc(maps.Values(byID), func(a, b topology.Member) int { return cmp.Compare(a.ID, b.ID) }), incomplete
 }
 
-// Count returns the size of the mesh, this node included, or 0 if it cannot count the hosts quickly.
-// A node that knows a large mesh does not try, because each count would cost long lists.
+// Count returns the size of the mesh, this node included, or 0 if it cannot count the hosts
+// quickly. In a large mesh it returns 0 without trying, because each count would transfer long
+// lists.
 func (c *Census) Count(ctx context.Context) int {
 	known := slices.DeleteFunc(c.Hosts(), func(m topology.Member) bool { return m.Gone })
 	if len(known) >= c.Sizes.OrDefault().Large {
@@ -110,8 +113,9 @@ func (c *Census) Count(ctx context.Context) int {
 	return len(members) + 1
 }
 
-// merge adds listed members to the known hosts, and reports whether there was room for all. What this
-// node knows comes first: a host that is gone comes back only if it was seen clearly later.
+// merge adds listed members to the known hosts, and reports whether there was room for all. This
+// node's own knowledge takes precedence: a host that it knows to be gone is added only if the list
+// has seen it clearly later.
 func (c *Census) merge(byID map[peer.ID]topology.Member, listed []topology.Member) bool {
 	for _, m := range listed {
 		own, known := byID[m.ID]
@@ -147,8 +151,8 @@ func (c *Census) listZone(ctx context.Context, known []topology.Member) (listed 
 	return nil, false
 }
 
-// listers returns whom to ask for a list, the most promising first. Seeds and relays hear of a new
-// member soonest.
+// listers returns the members to ask for a list, the most promising first. Seeds and relays hear
+// of a new member soonest.
 func (c *Census) listers(known []topology.Member) []topology.Member {
 	rank := make(map[peer.ID]int)
 	for _, m := range known {

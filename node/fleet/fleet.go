@@ -1,6 +1,7 @@
-// Package fleet asks all members of the mesh how they are, and sums up their answers. So any host can
-// tell whether meshd helps, where it hurts, and which hosts have an image. In an outage, pulls use the
-// same question to find out whether the mesh has all of an image (search.go).
+// Package fleet asks all members of the mesh for their state, and sums up their answers. So any
+// host can tell whether meshd helps, which hosts have trouble, and which hosts have an image. In
+// an outage, pulls use the same question to find out whether the mesh has all of an image
+// (search.go).
 //
 // # Protocol
 //
@@ -22,14 +23,15 @@
 //
 // # Lost hosts
 //
-// Each node misses the neighbours that went without a goodbye, and asks a few members whether they
-// know better (watch.go). A report lists the hosts that any member misses.
+// Each node lists as lost the neighbours that disappeared without a goodbye, and asks a few
+// members what they know about them (watch.go). A report lists the hosts that any member has lost.
 //
 // # Bounds
 //
-// Ask talks to atOnce members at a time, waits for patience for each and for maxTime for all, and reads
-// at most maxAnswer bytes of each. It closes the connections that it has opened and nothing else uses.
-// Silent members of one zone do not hold up the other zones (queue.go).
+// Ask talks to atOnce members at a time. It waits for each for the time patience, and for all for
+// maxTime, and reads at most maxAnswer bytes from each. It closes the connections that it has
+// opened, unless something else uses them. Silent members of one zone do not hold up the other
+// zones (queue.go).
 package fleet
 
 import (
@@ -73,7 +75,8 @@ var errNotAsked = errors.New("not asked: the others took too long")
 
 // Question is what a node asks each member.
 type Question struct {
-	// Blobs are those of an image, by their names in the store; empty if the question is about none.
+	// Blobs are the blobs of an image, by their names in the store. It is empty if the question is
+	// not about an image.
 	Blobs []digest.Digest `json:"blobs,omitempty"`
 	// Which asks for Share.Which.
 	Which bool `json:"which,omitempty"`
@@ -126,9 +129,10 @@ func Serve(h host.Host, answer func(context.Context, Question) Answer) (stop fun
 	})
 }
 
-// Ask puts a question to all members, and returns a Host for each, in their order. A host cannot know
-// that its firewall lets nobody in, so Ask also has closed try the ports of those that answer: it names the
-// ports to which this host cannot connect, "" for none.
+// Ask puts a question to all members, and returns a Host for each, in their order. A host cannot
+// know that its firewall blocks incoming connections. So Ask also calls closed for each member,
+// which tests the member's ports. closed returns the ports to which this host cannot connect, or
+// "" if there are none.
 func Ask(ctx context.Context, h host.Host, members []topology.Member, q Question, closed func(context.Context, topology.Member) string) []Host {
 	ctx, cancel := context.WithTimeout(ctx, maxTime)
 	defer cancel()
@@ -163,8 +167,9 @@ func Ask(ctx context.Context, h host.Host, members []topology.Member, q Question
 // noPorts makes Ask try no ports.
 func noPorts(context.Context, topology.Member) string { return "" }
 
-// NameClosed adds the ports that self could not reach to the trouble of their hosts, as Ask returns them.
-// If that is so for all of several hosts, it is self that is not let out.
+// NameClosed adds to each host's trouble the ports that this node could not reach. hosts is the
+// result of Ask. If several hosts have answered and this node reaches none of them, its own
+// firewall is the likely cause, so the trouble is added to self instead.
 func NameClosed(self *Host, hosts []Host) {
 	var closed []*Host
 	answered := 0
@@ -195,7 +200,7 @@ func askMember(ctx context.Context, h host.Host, m topology.Member, q Question) 
 	return a, err
 }
 
-// talkTo is ask.Peer for a member that may not be connected.
+// talkTo does what ask.Peer does, but first connects to the member if necessary.
 func talkTo(ctx context.Context, h host.Host, m topology.Member, p protocol.ID, talk func(io.ReadWriter) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -221,7 +226,8 @@ func disconnect(h host.Host, id peer.ID) {
 	}
 }
 
-// isRequest reports whether a stream is other than those that come with every new connection.
+// isRequest reports whether a stream carries a request, rather than being one of those that every
+// new connection has.
 func isRequest(s network.Stream) bool {
 	name, ours := strings.CutPrefix(string(s.Protocol()), "/meshd/")
 	return ours && !strings.HasPrefix(name, "hello/") && !strings.HasPrefix(name, "kad/")

@@ -11,8 +11,8 @@ import (
 	"github.com/meshd-project/meshd/node/topology"
 )
 
-// Holders asks all members which of some blobs they have completely. It returns the peer ids of the
-// holders of each blob, and how many members have not told.
+// Holders asks all members which of the blobs they have completely. It returns the peer ids of the
+// holders of each blob, and how many members have given no usable answer.
 func Holders(ctx context.Context, h host.Host, members []topology.Member, blobs []digest.Digest) (holders map[digest.Digest][]string, untold int) {
 	holders = make(map[digest.Digest][]string)
 	for some := range slices.Chunk(blobs, maxBlobs) {

@@ -11,9 +11,10 @@ import (
 // isSuspect reports whether a member has lately failed to answer a ping or a dial.
 func isSuspect(m topology.Member) bool { return m.Silent || !m.Connected && m.Failures > 0 }
 
-// queue decides in which order members are asked. Each zone is a lane, and the suspects of all zones
-// are another. The next member comes from the lane with the fewest open questions. So members that
-// have failed together hold only their lane's share of the workers while others wait.
+// queue decides in which order members are asked. Each zone is a lane, and the suspects of all
+// zones are another. The next member comes from the lane with the fewest open questions. So
+// members that have failed together cannot occupy more than their lane's share of the workers
+// while other members wait.
 type queue struct {
 	mu    sync.Mutex // guards lanes and their fields
 	lanes []*lane    // with members that wait
@@ -51,8 +52,8 @@ func (q *queue) work(ask func(int)) {
 	}
 }
 
-// next ends a question of the lane last, which may be nil, and begins another. It returns nil if no
-// member waits.
+// next ends a question in the lane last, which may be nil, and begins the next question. It
+// returns a nil lane if no member waits.
 func (q *queue) next(last *lane) (l *lane, member int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

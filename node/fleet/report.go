@@ -15,7 +15,7 @@ type Host struct {
 	PeerID string `json:"peer_id"`
 	Answer
 	Silent string `json:"silent,omitempty"` // why it did not answer; then most of Answer is not known
-	Lost   bool   `json:"lost,omitempty"`   // it should be a member and is none; Silent says since when
+	Lost   bool   `json:"lost,omitempty"`   // it should be in the mesh but is not; Silent says since when
 	// Unreachable means that the host says that other members cannot dial it.
 	Unreachable bool `json:"unreachable,omitempty"`
 
@@ -83,7 +83,7 @@ type Kept struct {
 	Image   string   `json:"image"`
 	ID      string   `json:"id"`                // in the reports of the hosts
 	Scopes  []string `json:"scopes,omitempty"`  // that it is kept for
-	Hosts   int      `json:"hosts"`             // that are to have it, without those that do not answer or skip it
+	Hosts   int      `json:"hosts"`             // hosts that should have it, without those that do not answer or skip it
 	Ready   int      `json:"ready"`             // hosts that have it, unpacked if that is wanted
 	Fetched int      `json:"fetched"`           // hosts that have its layers, but do not allow to unpack them
 	Failed  int      `json:"failed"`            // hosts that try again

@@ -28,8 +28,8 @@ type Finder struct {
 	Host host.Host
 	// Likely returns the members to ask first, and whether these are all.
 	Likely func() (members []peer.AddrInfo, all bool)
-	// Providers calls found with the members that have announced a blob. These may have lost it since,
-	// or have only a part.
+	// Providers calls found with the members that have announced a blob. They may have lost it
+	// since, or have only a part.
 	Providers func(ctx context.Context, name digest.Digest, found func([]peer.AddrInfo)) error
 }
 
@@ -67,8 +67,9 @@ func (s *search) stillMissing() [][]digest.Digest {
 	return slices.Clone(s.missing)
 }
 
-// askProviders looks up a few missing blobs, and asks their providers about all. It takes the last
-// blobs, because a holder of an image's top layers usually has the rest. It reports whether it found any.
+// askProviders looks up the providers of a few missing blobs, and asks them about all missing
+// blobs. It looks up the last blobs, because a holder of an image's top layers usually has the
+// rest. It reports whether any missing blob was found.
 func (s *search) askProviders(ctx context.Context) bool {
 	missing := s.stillMissing()
 	for _, name := range slices.Concat(missing[max(0, len(missing)-lookupsAtOnce):]...) {

@@ -6,11 +6,11 @@ import (
 	"github.com/meshd-project/meshd/node/history"
 )
 
-// maxSteps is how many steps a Traffic has at most: the latest.
+// maxSteps is the most steps that a Traffic has. It keeps the latest ones.
 const maxSteps = 120
 
-// Traffic is how fast bytes have come to a host in the last hour. `meshd sim plan` derives the rates
-// of links from it. Rates are in bytes a second, and 0 if there is none.
+// Traffic describes how fast a host has received bytes in the last hour. `meshd sim plan` derives
+// the rates of links from it. Rates are in bytes per second, and 0 if there is none.
 type Traffic struct {
 	StepSeconds int64  `json:"step_seconds"`
 	Steps       []Step `json:"steps"`

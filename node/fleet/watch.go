@@ -20,33 +20,34 @@ import (
 const (
 	missFor       = 7 * 24 * time.Hour // how long a host counts as lost
 	watchInterval = 15 * time.Second
-	witnesses     = 3    // members that are asked what became of lost hosts
+	maxAsked      = 3    // members that are asked what became of lost hosts
 	maxAbout      = 2048 // hosts in one question
 	// timeSlack is by how much two nodes may differ about when they last saw a host.
 	timeSlack = 5 * time.Second
 )
 
-// Lost is a host that should be a member and is none.
+// Lost is a host that should be in the mesh but is not.
 type Lost struct {
 	PeerID  string `json:"peer_id"`
 	Host    string `json:"host"`
 	Zone    string `json:"zone"`
 	Seed    bool   `json:"seed,omitempty"`
-	Stopped bool   `json:"stopped,omitempty"` // a seed that said goodbye, and that no other seed stands in for
+	Stopped bool   `json:"stopped,omitempty"` // it is a seed that said goodbye, and no other seed replaces it
 	Ago     Age    `json:"ago"`               // of the last contact
 }
 
-// Age is the time since something happened, in seconds. The clocks of hosts may differ.
+// Age is the time since something happened, in seconds. Nodes send ages instead of times, because
+// their clocks may differ.
 type Age float64
 
 func ageOf(t time.Time) Age { return Age(time.Since(t).Round(time.Millisecond).Seconds()) }
 
-// Duration returns the age within the bounds that make sense.
+// Duration returns the age as a duration, limited to between 0 and twice missFor.
 func (a Age) Duration() time.Duration {
 	return time.Duration(min(max(float64(a), 0), 2*missFor.Seconds()) * float64(time.Second))
 }
 
-// Fate is what a node knows of a host that another node misses.
+// Fate is what a node knows about a host that another node has lost.
 type Fate struct {
 	PeerID string `json:"peer_id"`
 	What   string `json:"what"` // isMember, hasLeft or isForgotten
@@ -59,8 +60,9 @@ const (
 	isForgotten = "forgotten"
 )
 
-// explains reports whether the fate is newer than the last contact with a lost host. A member may
-// not have noticed a loss yet, so it must have heard of the host clearly later.
+// explains reports whether the fate is newer than the last contact with a lost host. The sender of
+// a fate may not have noticed the loss yet. So isMember counts only if the sender has heard of the
+// host clearly later.
 func (f Fate) explains(l Lost) bool {
 	later := l.Ago.Duration() - f.Ago.Duration()
 	switch {
@@ -79,7 +81,7 @@ type Memory interface {
 	WriteOff(peer.ID, time.Time)
 }
 
-// Watch knows which hosts this node misses. Its methods may be called from any goroutine.
+// Watch tracks the hosts that this node has lost. Its methods may be called from any goroutine.
 type Watch struct {
 	Host   host.Host
 	Zone   string
@@ -88,18 +90,19 @@ type Watch struct {
 	Admits func(peer.ID) bool
 	Memory Memory
 
-	// elsewhere has the peer ids of absent hosts that the last witnesses know as members. In a large
-	// mesh a node knows only some hosts of other zones.
+	// elsewhere has the peer ids of absent hosts that are members according to the nodes that were
+	// last asked. In a large mesh a node knows only some hosts of other zones.
 	elsewhere atomic.Pointer[[]string]
 }
 
-// Lost returns the hosts that this node misses.
+// Lost returns the hosts that should be in the mesh but are not, as far as this node knows.
 func (w *Watch) Lost() []Lost {
 	elsewhere := cmp.Or(w.elsewhere.Load(), new([]string))
 	return slices.DeleteFunc(w.missed(), func(l Lost) bool { return slices.Contains(*elsewhere, l.PeerID) })
 }
 
-// missed returns the former members that went without a goodbye, and the seeds that are needed.
+// missed returns the former members that disappeared without a goodbye. It also returns the seeds
+// that have left although no other seed replaces them.
 func (w *Watch) missed() (out []Lost) {
 	seeded := map[string]bool{w.Zone: w.Seed} // by zone with members
 	anySeed := w.Seed
@@ -120,7 +123,7 @@ func (w *Watch) members() []topology.Member {
 	return slices.DeleteFunc(w.Hosts(), func(m topology.Member) bool { return m.Gone })
 }
 
-// Answer adds to an answer what a question asks about lost hosts.
+// Answer fills in the parts of a that are about lost hosts, and forgets the hosts in q.Forget.
 func (w *Watch) Answer(q Question, a *Answer) {
 	if len(q.Forget) > 0 {
 		for _, m := range w.Memory.Absent() {
@@ -164,8 +167,9 @@ func (w *Watch) fates(ids []string) (out []Fate) {
 // maxFates keeps an answer below maxAnswer.
 const maxFates = 400
 
-// Run asks other members what became of the hosts that this node misses, until ctx is done. So a
-// node learns of a goodbye that it did not hear, and of a host that was forgotten while it was away.
+// Run asks other members what became of the hosts that this node has lost, until ctx is done. So a
+// node learns of a goodbye that it did not hear, and of a host that the operator has given up
+// while the node was away.
 func (w *Watch) Run(ctx context.Context) error {
 	for sleep.For(ctx, watchInterval) {
 		w.settle(ctx, w.missed())
@@ -173,8 +177,8 @@ func (w *Watch) Run(ctx context.Context) error {
 	return nil
 }
 
-// settle returns those of some lost hosts whose absence neither this node nor a few witnesses can
-// explain. It remembers the explanations.
+// settle returns the hosts in lost whose absence neither this node nor a few other members can
+// explain. It remembers the explanations that it finds.
 func (w *Watch) settle(ctx context.Context, lost []Lost) []Lost {
 	var elsewhere []string
 	defer func() { w.elsewhere.Store(&elsewhere) }()
@@ -186,7 +190,7 @@ func (w *Watch) settle(ctx context.Context, lost []Lost) []Lost {
 		q.About = append(q.About, l.PeerID)
 	}
 	fates := w.fates(q.About)
-	for _, h := range Ask(ctx, w.Host, w.witnesses(lost), q, noPorts) {
+	for _, h := range Ask(ctx, w.Host, w.whomToAsk(lost), q, noPorts) {
 		fates = append(fates, h.Fates...)
 	}
 	return slices.DeleteFunc(lost, func(l Lost) (explained bool) {
@@ -208,23 +212,24 @@ func (w *Watch) settle(ctx context.Context, lost []Lost) []Lost {
 	})
 }
 
-// witnesses draws some connected members. It prefers the zones of the lost hosts, which know most.
-func (w *Watch) witnesses(lost []Lost) []topology.Member {
+// whomToAsk picks some connected members at random. It prefers the zones of the lost hosts, whose
+// members know most about them.
+func (w *Watch) whomToAsk(lost []Lost) []topology.Member {
 	list := slices.DeleteFunc(w.members(), func(m topology.Member) bool { return !m.Connected || m.Silent })
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	var near, others []topology.Member
 	for _, m := range list {
-		if len(near) < witnesses-1 && slices.ContainsFunc(lost, func(l Lost) bool { return l.Zone == m.Zone }) {
+		if len(near) < maxAsked-1 && slices.ContainsFunc(lost, func(l Lost) bool { return l.Zone == m.Zone }) {
 			near = append(near, m)
 		} else {
 			others = append(others, m)
 		}
 	}
-	return append(near, others...)[:min(len(list), witnesses)]
+	return append(near, others...)[:min(len(list), maxAsked)]
 }
 
-// AddLost adds a Host for each host that one of hosts misses. Each node remembers only its
-// neighbours, and a new one remembers nobody, so it takes the answers of all.
+// AddLost adds a Host for each host that this node or one of hosts has lost. It needs the answers
+// of all hosts, because each node remembers only its neighbours, and a new node remembers nobody.
 func (w *Watch) AddLost(ctx context.Context, hosts []Host) []Host {
 	byID := make(map[string]Lost)
 	add := func(list []Lost) {
@@ -249,7 +254,7 @@ func (w *Watch) AddLost(ctx context.Context, hosts []Host) []Host {
 	return hosts
 }
 
-// Forget makes this node and the members stop missing the hosts with some peer ids.
+// Forget makes this node and the members stop reporting the hosts with these peer ids as lost.
 func (w *Watch) Forget(ctx context.Context, members []topology.Member, ids []string) {
 	for some := range slices.Chunk(ids, maxAbout) {
 		q := Question{Forget: some}

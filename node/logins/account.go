@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// headStart is how long logins wait for earlier ones although there is room. A success spares them
-	// the test of their password.
+	// headStart is how long a login waits for the result of earlier ones, even if there is room
+	// for it. If one of those succeeds, the login need not test its password.
 	headStart  = 500 * time.Millisecond
 	maxStreaks = 256 // of an account
 )
@@ -36,7 +36,7 @@ type account struct {
 	streaks   []*streak // the oldest first
 }
 
-// advance decides about all waiting turns for which that is possible now.
+// advance makes the decision for each waiting turn that can be decided now.
 func (a *account) advance() {
 	a.streaks = slices.DeleteFunc(a.streaks, func(s *streak) bool {
 		maps.DeleteFunc(s.refused, func(_ peer.ID, at time.Time) bool { return time.Since(at) > forgetAfter })
@@ -72,7 +72,8 @@ func (a *account) streakOf(t *turn) *streak {
 	return longest
 }
 
-// isSuspect reports whether others were refused, or the first login has no result yet.
+// isSuspect reports whether the password of a login should be tested first. That is so if other
+// logins were refused, or if the first login has no result yet.
 func (a *account) isSuspect(t *turn) bool {
 	if len(a.running) > 0 && a.successes == 0 {
 		return true
@@ -80,7 +81,8 @@ func (a *account) isSuspect(t *turn) bool {
 	return slices.ContainsFunc(a.streaks, func(s *streak) bool { return s.covers(t) })
 }
 
-// hasRoom reports whether a login may begin, after so many nodes were refused.
+// hasRoom reports whether a login may begin. refused is the number of nodes that have been
+// refused.
 func (a *account) hasRoom(t *turn, refused int) bool {
 	if len(a.running) > a.successes && time.Since(t.asked) < headStart {
 		return false
@@ -117,7 +119,7 @@ func (a *account) end(t *turn, result origin.LoginResult) {
 func (a *account) noteSuccess(t *turn) {
 	a.successes++
 	for _, s := range a.streaks {
-		if t.Commanded && s.covers(t) { // the operator may have mended the account for all nodes
+		if t.Commanded && s.covers(t) { // the operator may have repaired the account for all nodes
 			s.pauses[timePassed].began = time.Time{}
 		}
 		delete(s.refused, t.node)

@@ -28,7 +28,7 @@ type request struct {
 	Commanded bool      `json:"commanded,omitempty"`
 }
 
-// decision gives a turn, unless it has a pause.
+// decision is the counter's response. It gives the turn, unless Pause is set.
 type decision struct {
 	Pause   time.Duration `json:"pause,omitempty"`
 	Suspect bool          `json:"suspect,omitempty"` // see origin.LoginTurn

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	maxRefused  = 3                // nodes, after which logins pause
-	sameWrite   = 2 * time.Second  // files that were written so close together have the same password
+	maxRefused  = 3                // after this many nodes were refused, logins are paused
+	sameWrite   = 2 * time.Second  // files that were written within this time count as the same password
 	sameRollout = 10 * time.Minute // how long it may take to give all nodes a new password
-	forgetAfter = 3 * time.Hour    // since a node was last refused
+	forgetAfter = 3 * time.Hour    // how long a node's last refusal is remembered
 )
 
 // reason is why a login may succeed although others have failed. Each reason has its own pauses.
@@ -82,7 +82,7 @@ func (s *streak) reasonOf(t *turn) reason {
 
 func (p pause) left() time.Duration { return max(time.Until(p.began.Add(p.length)), 0) }
 
-// pauseFor returns for how long a login is held back.
+// pauseFor returns how long a login is still paused, or 0 if it is not.
 func (s *streak) pauseFor(t *turn) time.Duration {
 	if len(s.refused) < maxRefused {
 		return 0

@@ -16,13 +16,14 @@ import (
 )
 
 const (
-	maxWait     = 12 * time.Second // for a turn; then the node logs in without one
+	maxWait     = 12 * time.Second // the wait for a turn; then the node logs in without one
 	maxBlobWait = time.Second      // the same if a client may be waiting
 
 	responseTimeout = 4 * time.Second  // for a counter's first message
-	skipSilentFor   = 30 * time.Second // after that timeout
+	skipSilentFor   = 30 * time.Second // how long a counter is skipped after that timeout
 	maxSilent       = 64               // counters that are remembered
-	// restartTime is how long a pause still holds if no counter responds any more.
+	// restartTime is how long a pause still applies after the counters have stopped responding, as
+	// during their restart.
 	restartTime = time.Minute
 )
 
@@ -32,7 +33,7 @@ var errSilent = errors.New("no response")
 type Config struct {
 	Self    peer.ID
 	Counter *Counter // of this node
-	// Trusted returns the nodes that may count, in the same order on all nodes.
+	// Trusted returns the nodes that may act as the counter, in the same order on all nodes.
 	Trusted func(context.Context) []peer.ID
 	// Ask calls talk with a stream of Protocol, which fails when ctx ends.
 	Ask func(ctx context.Context, to peer.ID, talk func(io.ReadWriter) error) error
@@ -42,7 +43,7 @@ type Config struct {
 type Turns struct {
 	cfg    Config
 	silent *lru.Cache[peer.ID, time.Time]      // when a counter did not respond
-	paused *lru.Cache[origin.Login, time.Time] // until when a password waits for its counter's return
+	paused *lru.Cache[origin.Login, time.Time] // until when a password stays paused if no counter responds
 }
 
 // New returns Turns.
@@ -110,7 +111,7 @@ func (t *Turns) ask(ctx context.Context, id peer.ID, l origin.Login) (d decision
 	}
 }
 
-// open is Config.Ask, also for this node itself.
+// open calls Config.Ask, or talks to the counter in this process if id is this node.
 func (t *Turns) open(ctx context.Context, id peer.ID, talk func(io.ReadWriter) error) error {
 	if id != t.cfg.Self {
 		return t.cfg.Ask(ctx, id, talk)
@@ -163,7 +164,7 @@ func (c conversation) talk(ctx context.Context, s io.ReadWriter) error {
 	select {
 	case result := <-c.result:
 		_ = send(s, report{result})
-		_, _ = s.Read(make([]byte, 1)) // until the counter closes, because a reset may drop the report
+		_, _ = s.Read(make([]byte, 1)) // wait until the counter closes, because a reset may drop the report
 	case <-ctx.Done():
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	maxDataAddrs = 4 // of a member that are tried
+	maxDataAddrs = 4 // the most addresses of one member that are tried
 	// minCommonBits is how many leading bits two addresses need in common to be in related
 	// networks.
 	minCommonBits = 8
@@ -29,8 +29,8 @@ func (m *Map) DataAddrs(id peer.ID) (out []string) {
 	return out
 }
 
-// SetEntrances says at which addresses the mesh was found. If members are in several networks,
-// pieces take the network of these addresses.
+// SetEntrances sets the addresses at which this node has found the mesh. If members are in several
+// networks, pieces are exchanged over the network of these addresses.
 func (m *Map) SetEntrances(ips []netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -94,9 +94,9 @@ func (e *entry) hosts(entrances []netip.Addr) (ips []netip.Addr) {
 	return ips
 }
 
-// preferNear moves the address to the front that is most like one of the entrances. Of equal ones
-// the first wins. A public address never overtakes a private one, because clouds charge for its
-// traffic.
+// preferNear moves to the front the address that shares the longest prefix with one of the
+// entrances. In a tie, the earlier address wins. A public address never overtakes a private one,
+// because clouds charge for its traffic.
 func preferNear(ips, entrances []netip.Addr) []netip.Addr {
 	best, most := 0, minCommonBits-1
 	for i, ip := range ips {

@@ -46,8 +46,8 @@ func (m *Map) nearest(list []*entry, n int) []*entry {
 }
 
 // prepareDial marks a member as being dialed, and returns the function that dials it. After a
-// failure other members are asked too. If one of them forwards already, only a direct connection
-// counts. mu is held.
+// failed dial, other members are also asked to forward the connection. If a member forwards it
+// already, the dial has to be direct. mu is held.
 func (m *Map) prepareDial(ctx context.Context, e *entry) func() {
 	info := peer.AddrInfo{ID: e.id, Addrs: e.member.Addrs}
 	if e.connected {
@@ -80,8 +80,8 @@ func (m *Map) dial(ctx context.Context, info peer.AddrInfo) {
 	}
 }
 
-// dialSoon ends the pause after failed dials, and a dial that is under way, because the member or
-// this node has other addresses now.
+// dialSoon ends the pause after failed dials, and cancels a running dial. It is called when the
+// member or this node has new addresses.
 func (e *entry) dialSoon() {
 	if e.stopDial != nil {
 		e.stopDial()
@@ -91,8 +91,8 @@ func (e *entry) dialSoon() {
 	}
 }
 
-// Redial dials at once all members that dials have failed to reach. The caller knows that the
-// network has changed.
+// Redial at once dials all members whose last dial has failed. Call it when the network has
+// changed.
 func (m *Map) Redial() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

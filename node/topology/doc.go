@@ -45,13 +45,14 @@
 //
 // A member is up while gossip knows it and it is connected, or does not need a connection.
 // Config.Up is called when it comes up, and again when its zone, flags or data address have
-// changed, or its RTT by a fifth. Config.Down is called when a needed connection breaks or gossip has
-// lost the member.
+// changed, or when its RTT has changed by a fifth. Config.Down is called when a needed connection
+// breaks or gossip has lost the member.
 //
-// A member that needs no connection is also down in two cases (down.go). After a dial on demand has
-// failed, it is down for a minute, and twice as long after each further failure, up to maxDownTime.
-// If gossip has reported it as missing, it is down from refuteTime later until it speaks again. The
-// nodes that watch a relay ping it at each election, so that they notice its death within seconds.
+// A member that needs no connection is also down in two cases (down.go). After a dial on demand
+// has failed, it is down for a minute, and twice as long after each further failure, up to
+// maxDownTime. If gossip has reported it as missing, it goes down after refuteTime, and stays down
+// until it is heard from again. The nodes that watch a relay ping it at each election, so that
+// they notice its death within seconds.
 //
 // # RTT
 //

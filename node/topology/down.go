@@ -2,13 +2,15 @@ package topology
 
 import "time"
 
-// A node sees by itself when a neighbour dies. This file says when it takes another member for dead:
-// after a dial for a request has failed, or after gossip has brought a report that it is missing.
+// A node notices by itself when a neighbour dies. This file decides when it takes any other member
+// for dead: after a dial for a request has failed, or after gossip has reported the member as
+// missing.
 
 const (
 	minDownTime = time.Minute
 	maxDownTime = 8 * time.Minute
-	// refuteTime is how long a reported member stays up. A living one refutes the report sooner.
+	// refuteTime is how long a member stays up after it was reported as missing. A living member
+	// refutes the report within that time.
 	refuteTime = 3 * time.Second
 )
 
@@ -33,15 +35,16 @@ func (d *downTime) begin(now time.Time) {
 
 func (d *downTime) end() { d.until = time.Time{} }
 
-// noteSign forgets the failures if the member has spoken since the last one.
+// noteSign forgets the failures if the member has been heard from since the last one.
 func (d *downTime) noteSign(heard time.Time) {
 	if heard.After(d.began) {
 		*d = downTime{}
 	}
 }
 
-// noteReport takes gossip.Member.Reported before it is stored. A connection to a member that is newly
-// reported may have died unnoticed, so it is tested.
+// noteReport is called with a new gossip.Member.Reported, before that is stored. If the member is
+// newly reported as missing, its connection may have died unnoticed, so noteReport schedules a
+// ping.
 func (e *entry) noteReport(reported time.Time) {
 	if reported.Equal(e.member.Reported) {
 		return
@@ -52,7 +55,8 @@ func (e *entry) noteReport(reported time.Time) {
 	}
 }
 
-// mayRefute reports whether a member is reported, and refuteTime is not known to be over.
+// mayRefute reports whether a member is reported as missing, and may still refute that because
+// refuteTime has not been seen to end.
 func (e *entry) mayRefute() bool { return !e.member.Reported.IsZero() && !e.missing }
 
 // isPresumedDead reports whether a member counts as down unless it is connected.

@@ -15,8 +15,9 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// In a large mesh a node closes a connection that it has dialed for requests when none has come for
-// idleTime. If there are more than maxIdle such connections, the oldest get only minIdleTime.
+// In a large mesh a node closes a connection that it has dialed for requests after idleTime
+// without a request. If there are more than maxIdle such connections, the oldest are closed after
+// minIdleTime.
 const (
 	idleTime    = 3 * time.Second
 	minIdleTime = 500 * time.Millisecond

@@ -14,15 +14,16 @@ const (
 	// checkInterval is how long an answered ping counts as a sign of life.
 	checkInterval = 10 * time.Second
 	// deadAfter is the number of unanswered rounds of pings in a row that ends a connection. One
-	// is not enough, because this node may have been the one that stood still.
+	// round is not enough, because this node itself may have been stalled.
 	deadAfter = 2
 	// silentAfter is how long a ping may be unanswered before Member.Silent says so.
 	silentAfter = 1500 * time.Millisecond
 	checkPoll   = 20 * time.Millisecond
 )
 
-// Unanswered pings a peer that has not answered a message, unless it has answered a ping lately.
-// If it does not answer that either, the node closes the connection and dials again.
+// Unanswered is called when a peer has not answered a message. It pings the peer, unless the peer
+// has answered a ping lately. If the pings get no answer either, the node closes the connection
+// and dials again.
 func (m *Map) Unanswered(id peer.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

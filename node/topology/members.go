@@ -113,7 +113,7 @@ func (m *Map) Connected() int {
 }
 
 // Joining reports whether this node still has to connect to members that it has just learned of.
-// Members that it has tried in vain do not count.
+// Members whose dial has failed do not count.
 func (m *Map) Joining() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -7,14 +7,15 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// role is what this node is in the mesh, as far as that decides whom it connects to.
+// role is the part that this node has in the mesh, as far as it decides to which members the node
+// connects.
 type role struct {
 	backbone    bool      // it is a seed or a relay
 	watched     []peer.ID // the election of relays has to know whether these members are alive
 	unreachable bool      // members cannot dial it
 }
 
-// SetElection takes the result of an election of relays. Those come every few seconds; see
+// SetElection records the result of an election of relays. There is one every few seconds; see
 // gossip.Config.Elected.
 func (m *Map) SetElection(backbone bool, watched []peer.ID) {
 	m.mu.Lock()
@@ -117,8 +118,8 @@ func (m *Map) wanted() func(*entry) bool {
 
 // firstReachable returns the start of list up to the n-th reachable entry, or all of list if it
 // has fewer. The unreachable entries before that are included, so that the node still dials them.
-// Just the first n entries could all be dead: in a large mesh dead members are known for a long
-// time, and many may have died together.
+// Taking the first n entries would not do, because they could all be dead: in a large mesh dead
+// members stay known for a long time, and many may have died together.
 func firstReachable(list []*entry, n int) []*entry {
 	for i, e := range list {
 		if e.isReachable() {

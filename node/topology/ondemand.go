@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// repeatUpAfter is when Config.Up is called again for a member whose connection has closed, but is
-	// not needed. The exchange drops a peer with its connection, and has done so by then.
+	// repeatUpAfter is how long after an unneeded connection has closed Config.Up is called again
+	// for its member. The exchange drops a peer when its connection closes, and has done so by
+	// then.
 	repeatUpAfter = 500 * time.Millisecond
 
 	maxHelpers    = 3               // seeds and relays that help to find or to reach one peer
@@ -58,8 +59,8 @@ func (h onDemandHost) NewStream(ctx context.Context, id peer.ID, protocols ...pr
 	return h.Host.NewStream(ctx, id, protocols...)
 }
 
-// connectForRequest dials a peer of which the caller knows only the id. The peer is down for a while
-// if that fails, unless it only has too many connections.
+// connectForRequest dials a peer of which the caller knows only the id. If the dial fails, the
+// peer counts as down for a while, unless it has only too many connections.
 func (h onDemandHost) connectForRequest(ctx context.Context, id peer.ID) error {
 	m, to := h.members, peer.AddrInfo{ID: id}
 	if _, known := m.Member(id); !known && len(h.Peerstore().Addrs(id)) == 0 {
@@ -84,8 +85,9 @@ func (h onDemandHost) connectForRequest(ctx context.Context, id peer.ID) error {
 // isOnDemand reports whether this node connects to a peer only for requests. mu is held.
 func (m *Map) isOnDemand(e *entry) bool { return m.large && !e.protected && !m.cfg.Seed }
 
-// connect dials a peer. If a member may have to forward the connection, it first connects to some that
-// can: a peer that cannot be dialed stays connected to the seeds and relays.
+// connect dials a peer. If the connection may have to be forwarded, connect first connects to
+// members that can forward it. These are seeds and relays, because a peer that cannot be dialed
+// stays connected to them.
 func (m *Map) connect(ctx context.Context, to peer.AddrInfo) error {
 	if slices.ContainsFunc(slices.Concat(to.Addrs, m.host.Peerstore().Addrs(to.ID)), p2p.ViaMember.Equal) {
 		m.connectToAny(ctx, m.helpersFor(to.ID))
@@ -93,8 +95,8 @@ func (m *Map) connect(ctx context.Context, to peer.AddrInfo) error {
 	return m.host.Connect(ctx, to)
 }
 
-// connectToAny returns when one of some members is connected, or all dials have failed. It dials none
-// unless this node connects to all of them only on demand.
+// connectToAny dials members, and returns when one of them is connected or all dials have failed.
+// It returns at once if one is connected already, or is a neighbour that the node dials anyway.
 func (m *Map) connectToAny(ctx context.Context, members []Member) {
 	if slices.ContainsFunc(members, func(v Member) bool { return v.Connected || !v.OnDemand }) {
 		return

@@ -56,9 +56,9 @@ func (m *Map) openZones() map[string]bool {
 	return open
 }
 
-// Route says how to get pieces from a member: whether it says that others cannot dial it, and
-// whether another member has to forward them. That is so if one forwards the control connection,
-// unless the member can dial this node.
+// Route says how to get pieces from a member. unreachable means that the member says that others
+// cannot dial it. forwarded means that another member has to forward the pieces. That is the case
+// if the control connection is forwarded, unless the member can dial this node.
 func (m *Map) Route(id peer.ID) (unreachable, forwarded bool) {
 	closedHere := slices.ContainsFunc(m.host.Addrs(), p2p.ViaMember.Equal)
 	m.mu.Lock()
@@ -70,9 +70,10 @@ func (m *Map) Route(id peer.ID) (unreachable, forwarded bool) {
 	return unreachable, forwarded
 }
 
-// Forwarders returns the members that may be connected to both this node and a peer. Those in the
-// zone of either come first, so that bytes cross no line in vain; then the most likely ones. Equal ones
-// are in random order, which spreads the load.
+// Forwarders returns the members that may be connected to both this node and a peer. Members in
+// the zone of either node come first, so that bytes cross no link between zones needlessly. Then
+// come those that are most likely connected to the peer. Members of equal rank are in random
+// order, which spreads the load.
 func (m *Map) Forwarders(to peer.ID) []peer.ID {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -72,7 +72,7 @@ func (w *work) isDue(at, now time.Time) bool {
 }
 
 // pausePerPeer is how long Run pauses in a large mesh for each peer that a review has looked at.
-// Changes then share a review, and reviews take a bounded part of the time.
+// So one review handles several changes, and reviews take a bounded share of the time.
 const pausePerPeer = 50 * time.Microsecond
 
 // review goes through the active peers and returns what has to be done now.
@@ -136,8 +136,8 @@ func (e *entry) waitsForTimer() bool {
 	return e.downTime.runs() || e.mayRefute() || !e.repeatUp.IsZero()
 }
 
-// report adds a member to those that came up, changed or went down, if it did. want says that this
-// node should be connected to it, and open is what openZones returns. mu is held.
+// report adds a member to w if it has come up, changed or gone down. want says that this node
+// should be connected to the member, and open is the result of openZones. mu is held.
 func (m *Map) report(e *entry, want bool, open map[string]bool, w *work) {
 	e.dirty = false
 	v := m.describe(e)
@@ -161,7 +161,7 @@ type roles struct {
 
 func rolesOf(g gossip.Member) roles { return roles{g.Zone, g.Seed, g.Relay} }
 
-// summary has those fields of a Member whose changes Config.Up is told of.
+// summary has the fields of a Member whose change causes a call of Config.Up.
 type summary struct {
 	roles
 	dataAddr string

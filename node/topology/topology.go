@@ -38,7 +38,8 @@ type Config struct {
 	// ZoneChanged is called with the zone that this node should be in, when it was found or has
 	// changed. This Map goes on with Config.Zone; the new zone takes effect in the next Map.
 	ZoneChanged func(zone string)
-	// Before is the Map of this node until it restarted in another zone. Its hosts are remembered.
+	// Before is the Map that this node had before it restarted in another zone. The new Map
+	// remembers its hosts as former members.
 	Before *Map
 	// Up is called when a member can be used, and again when its description has changed.
 	Up func(Member)
@@ -115,14 +116,14 @@ type Map struct {
 	// mu guards everything below and the entries.
 	mu       sync.Mutex
 	peers    map[peer.ID]*entry
-	active   map[peer.ID]*entry // those of peers for which review may have work
+	active   map[peer.ID]*entry // the entries of peers for which review may have work
 	past     map[peer.ID]Member // former members
 	coords   *coordinates
 	inferrer zoneInferrer
 
 	role        role
 	large       bool // there are at least Sizes.Large members
-	chooseAgain bool // wanted may have another result than when chooseNeighbours last ran
+	chooseAgain bool // the result of wanted may have changed since chooseNeighbours last ran
 
 	entrances []netip.Addr // at which the mesh was found
 
@@ -147,7 +148,7 @@ type entry struct {
 	protected    bool // this node wants to stay connected to it
 
 	used     time.Time // when its connection was last opened, or seen to carry a request
-	awaited  int       // responses, see WatchRequests
+	awaited  int       // how many responses are awaited; see WatchRequests
 	downTime downTime  // after dials for requests have failed
 	missing  bool      // a watcher has reported it, and it has not refuted that within refuteTime
 	repeatUp time.Time // if set: when to call Config.Up again, although nothing has changed
@@ -209,8 +210,9 @@ func (m *Map) SetMember(g gossip.Member) {
 	})
 }
 
-// refresh updates a member if nobody has to be told, as after most messages about it. Otherwise it
-// returns false: in a large mesh the loop in Run is too expensive to wake it for each message.
+// refresh updates a member if the change needs no call of Config.Up, which is true for most
+// messages about it. This saves waking the loop in Run for each message, which is too expensive in
+// a large mesh. refresh returns false if the loop has to look at the change.
 func (m *Map) refresh(g gossip.Member) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

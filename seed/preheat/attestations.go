@@ -27,7 +27,9 @@ const (
 type attestationPolicy struct {
 	skip     bool
 	deadline time.Time // zero for none
-	recent   bool      // a trusted node's list of referrers will do, so that not every host asks the registry
+	// recent means that a trusted node's list of referrers is good enough, so that not every host
+	// asks the registry.
+	recent bool
 }
 
 // Attested describes the parts of an image that only Docker pulls (see oci.AttestedImage). They are
@@ -63,7 +65,7 @@ func (r *resolver) addAttestations(ctx context.Context, attestations []digest.Di
 	images, layers := r.images, len(r.Layers)
 	var err error
 	for _, d := range attestations {
-		if !errors.Is(err, context.DeadlineExceeded) { // else the others would take as long
+		if !errors.Is(err, context.DeadlineExceeded) { // after a timeout, the other attestations would time out too
 			err = r.addAttestation(ctx, Image{Ref: r.repository, Digest: d})
 		}
 		if err != nil {

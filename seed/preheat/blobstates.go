@@ -43,7 +43,7 @@ func (b *blobStates) anyBegun(match func(report) bool) bool {
 	return false
 }
 
-// end ends the job on the node: what has not ended gets the state s with this reason.
+// end ends the job on the node. Each blob that has not ended gets the state s with this reason.
 func (b *blobStates) end(s State, reason string) {
 	for i, r := range b.begun {
 		if !r.State.Ended() {

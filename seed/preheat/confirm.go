@@ -7,11 +7,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// unconfirmed is the note for a node that does not know fetchOrder.Wish.
+// unconfirmed is the note for a node that is too old to know fetchOrder.Wish.
 const unconfirmed = "has the image, but its version of meshd does not confirm that it can keep it: see `meshd preheat ls`"
 
-// fetchAndConfirm carries out the order of a job on this node. If the order names a wish, having
-// the image is not enough: the job's owner may have supplied what this node cannot get by itself.
+// fetchAndConfirm carries out the order of a job on this node. If the order has a wish, the node
+// also confirms that it can keep the image. Having the image does not prove that, because the
+// job's owner may have supplied blobs that this node cannot get by itself.
 func (m *Manager) fetchAndConfirm(ctx context.Context, owner peer.ID, o fetchOrder, authorization string, tell func(report)) (note string, err error) {
 	note, err = m.fetchHere(ctx, o, authorization, tell)
 	if err != nil || !m.confirms(o) {

@@ -1,4 +1,4 @@
-// Package preheat has nodes fetch an image before anybody pulls it.
+// Package preheat makes nodes fetch an image before anybody pulls it.
 //
 // A job consists of an image, the wanted platforms, and a scope: the nodes that are to fetch it.
 // The node that creates a job owns it. The owner reads the image's manifests (resolve.go), has
@@ -19,10 +19,11 @@
 //
 // # Unpacked and kept images
 //
-// Jobs and package keep (here.go) bring an image to a host in the same way: fetchHere in fetch.go,
-// and unpack.go if the runtime is to have it. The owner of a job asks the registry what the name
-// stands for when the job starts. A node succeeds only if its runtime then has that digest under
-// that name. Each node takes the image for its own platform, and is skipped if there is none.
+// Jobs and package keep (here.go) bring an image to a host in the same way: with fetchHere in
+// fetch.go, and with unpack.go if the runtime should have it. When a job starts, its owner asks
+// the registry for the digest of the name. A node succeeds only if its runtime then has that
+// digest under that name. Each node takes the image for its own platform, and is skipped if there
+// is none.
 //
 // In a job with Request.Wish, each node also confirms that it can keep the image without the job's
 // owner (confirm.go). remedy.go says what to do if it cannot.
@@ -41,13 +42,13 @@
 //
 // # Protocol between nodes: /meshd/preheat/1
 //
-// Nodes exchange lines of JSON on a stream of the libp2p host, thus between members only. The node
-// that opens the stream sends one message of at most 48 MiB, with one of two fields. "fetch" is an
-// order to fetch blobs: registry, repository, digests, sizes, the manifests if the image is
-// public, and its tag and digest. The answers are reports on single blobs,
-// at most four times a second, an empty object at least every 5 s, and at the end "done". "job"
-// gets or cancels a job by its ID. The answer is the job. Unknown fields are ignored, so that
-// fields can be added. A change of meaning needs a new protocol ID.
+// Nodes exchange lines of JSON on a stream of the libp2p host, so only members can take part. The
+// node that opens the stream sends one message of at most 48 MiB, with one of two fields. "fetch"
+// is an order to fetch blobs: registry, repository, digests, sizes, the manifests if the image is
+// public, and its tag and digest. The answers are reports on single blobs, at most four times a
+// second, an empty object at least every 5 s, and at the end "done". "job" gets or cancels a job
+// by its ID. The answer is the job. Unknown fields are ignored, so that fields can be added. A
+// change of meaning needs a new protocol ID.
 //
 // # Trust
 //
@@ -68,9 +69,10 @@
 //
 // # Limits
 //
-// A job has at most 65,536 blobs and 24 MiB of manifests, and 256 nodes working at once. All jobs
-// of a node together have 768 (peerlimit.go). A node remembers 1000 jobs that have ended. What jobs
-// share has a limit for each party, so that one that hangs leaves room for the others:
+// A job has at most 65,536 blobs and 24 MiB of manifests, and at most 256 nodes work for it at
+// once. At most 768 nodes work for all jobs of a node together (peerlimit.go). A node remembers
+// 1000 jobs that have ended. Shared resources also have a limit for each registry and each image,
+// so that one that hangs leaves room for the others:
 //
 //	                              in all   registry   image
 //	own jobs that wait                         1024
@@ -78,9 +80,10 @@
 //	orders of other nodes            128         64      32
 //	blobs being fetched               64         16       4
 //
-// Blobs are fetched at a lower priority than for the node's own clients. A job that only waits for
-// other nodes that make no progress does not count as running (queue.go). A node reads 64 requests
-// of other nodes at once, 32 of each, and has at most 32 open questions to each owner of jobs.
+// Blobs are fetched at a lower priority than for the node's own clients. A job does not count as
+// running while it only waits for other nodes that make no progress (queue.go). A node reads at
+// most 64 requests of other nodes at once, and 32 of any one node. It has at most 32 open queries
+// to each owner of jobs.
 //
 // Registries that are not configured, schema 1 manifests, and platforms that an index lacks are
 // refused. A job leaves out foreign layers, blobs that only the manifest contains, and images of an

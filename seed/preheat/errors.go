@@ -11,12 +11,12 @@ var (
 	ErrInvalid  = errors.New("invalid")              // malformed request
 	ErrUnlisted = errors.New("registry not allowed") // neither by this node's configuration nor by setup
 	ErrNotFound = errors.New("no such job")
-	ErrUnknown  = errors.New("no such image")             // the registry does not have it
-	ErrDenied   = errors.New("refused by the registry")   // credentials missing, wrong or expired
-	ErrPlatform = errors.New("no such platform")          // the index lists others
-	ErrNoNode   = errors.New("no such node")              // the scope matches no node
-	ErrBusy     = errors.New("too many preheats at once") // try again later
-	ErrAway     = errors.New("the node that started the job is unreachable")  // it may restart
+	ErrUnknown  = errors.New("no such image")                                // the registry does not have it
+	ErrDenied   = errors.New("refused by the registry")                      // credentials missing, wrong or expired
+	ErrPlatform = errors.New("no such platform")                             // the index lists others
+	ErrNoNode   = errors.New("no such node")                                 // the scope matches no node
+	ErrBusy     = errors.New("too many preheats at once")                    // try again later
+	ErrAway     = errors.New("the node that started the job is unreachable") // it may restart
 	ErrClosed   = errors.New("preheat is stopping")
 )
 
@@ -24,7 +24,7 @@ var (
 var (
 	ErrNoRoom  = errors.New("no room on the disk")
 	ErrCorrupt = errors.New("blob digest mismatch")
-	ErrUnpack  = errors.New("not unpacked") // the runtime of the host did not, or may not be asked
+	ErrUnpack  = errors.New("not unpacked") // the host's runtime did not unpack it, or may not be asked
 )
 
 // Further reasons why a node cannot keep an image.
@@ -34,7 +34,7 @@ var (
 	errCredentials = errors.New("cannot read the node's credentials")
 )
 
-// errNotKept comes before the reason of Config.Confirm.
+// errNotKept is put in front of the error of Config.Confirm.
 var errNotKept = errors.New("got the image, but cannot keep it")
 
 // ErrSkipped means that an image is not meant for a host, which is no failure.

@@ -22,7 +22,8 @@ const (
 
 // newOrder returns the order for an image with these contents.
 func newOrder(r Request, c Contents) fetchOrder {
-	// Older nodes find small files of a model by name only, as those of private ones.
+	// The order for a model is always private, because older nodes find its small files only by
+	// their private names.
 	o := fetchOrder{Ref: r.Image.Ref, Private: c.Private || r.Image.Model, Layers: c.Layers}
 	o.Tag, o.Root, o.Attestations = r.Image.Tag, c.Digest, c.Attested.Attestations
 	o.incomplete = c.Attested.Err != nil
@@ -88,7 +89,7 @@ func (o fetchOrder) manifests() (all []digest.Digest) {
 	return all
 }
 
-// noteImage begins to call Config.Fetching for an order.
+// noteImage calls Config.Fetching for an order in the background. wait waits for that call.
 func (m *Manager) noteImage(ctx context.Context, o fetchOrder, authorization string) (wait func()) {
 	var call sync.WaitGroup
 	if m.cfg.Fetching != nil && o.Root != "" {
@@ -101,7 +102,7 @@ func (m *Manager) noteImage(ctx context.Context, o fetchOrder, authorization str
 	return call.Wait
 }
 
-// cacheHere carries out an order as far as this node's cache is concerned.
+// cacheHere fetches the blobs of an order into this node's cache, without unpacking them.
 func (m *Manager) cacheHere(ctx context.Context, o fetchOrder, authorization string, tell func(report)) error {
 	defer m.takeTurn(ctx, o)()
 	if !o.forOtherPlatform() {
@@ -122,8 +123,8 @@ func (m *Manager) takeTurn(ctx context.Context, o fetchOrder) (end func()) {
 	return m.cfg.Turn(ctx, o.Kept)
 }
 
-// forOtherPlatform reports whether the blobs of an order are only there because its sender has
-// another platform than this node.
+// forOtherPlatform reports whether the blobs of an order are for the sender's platform, which
+// differs from this node's.
 func (o fetchOrder) forOtherPlatform() bool { return o.Platform != "" && o.Platform != HostPlatform() }
 
 // resolveOwn returns the contents that the image of an order has for this node's platform, and the
@@ -138,8 +139,8 @@ func (m *Manager) resolveOwn(ctx context.Context, o fetchOrder, authorization st
 	return c, authorization, err
 }
 
-// fetchOwn fetches own, the order for this node's platform, and the blobs of o unless own takes
-// their place.
+// fetchOwn fetches the blobs of own, the order for this node's platform. It first fetches those of
+// o, unless they are for another platform.
 func (m *Manager) fetchOwn(ctx context.Context, o, own fetchOrder, authorization string, tell func(report)) error {
 	if !o.forOtherPlatform() {
 		if err := m.fetchAll(ctx, o, authorization, tell); err != nil {
@@ -196,8 +197,9 @@ func (o fetchOrder) wants() []Want {
 	return wants
 }
 
-// imageKey tells the image of an order from the others of its registry. Orders may have no tag,
-// but the last blob is usually a configuration, which no other image has.
+// imageKey returns a key that distinguishes the image of an order from other images of its
+// registry. Orders may have no tag, but the last blob is usually a configuration, which no other
+// image has.
 func (o fetchOrder) imageKey() string {
 	if len(o.Layers) == 0 {
 		return o.Repository
@@ -228,7 +230,8 @@ func (m *Manager) fetchBlobs(ctx context.Context, o fetchOrder, authorization st
 }
 
 // fetchBlob fetches one blob, with retries. Credentials that have expired are replaced by the
-// operator's. With fromOwner, a node whose credentials are refused goes on as one that has none.
+// operator's. With fromOwner, a node whose credentials are refused goes on without them, and gets
+// the blob from peers.
 func (m *Manager) fetchBlob(ctx context.Context, w Want, attempts int, fromOwner bool, tell func(report)) {
 	var fetched int64
 	progress := func(n int64) {

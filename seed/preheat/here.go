@@ -32,9 +32,9 @@ func (m *Manager) Digest(ctx context.Context, i Image, now bool) (digest.Digest,
 	return d, err
 }
 
-// Has reports whether the image of a request is on this node with the digest d: unpacked if the
-// request says so. It also returns the blobs that the cache has to hold, which are none for an
-// unpacked image. It fails like FetchHere.
+// Has reports whether the image of a request is on this node with the digest d. If the request
+// says so, the image has to be unpacked. Has also returns the blobs that the cache has to hold,
+// which are none for an unpacked image. It fails like FetchHere.
 func (m *Manager) Has(ctx context.Context, r Request, d digest.Digest) (here bool, blobs []Want, err error) {
 	if r.Unpack && m.cfg.Runtime != nil {
 		here, err = m.cfg.Runtime.Has(ctx, runtimeName(r.Image), d)
@@ -118,7 +118,7 @@ func (m *Manager) Hold(ctx context.Context, images map[Image]digest.Digest) (gon
 	return gone, err
 }
 
-// CancelKept cancels this node's jobs for kept images, unless kept says that they still are. kept
+// CancelKept cancels this node's jobs for images that are no longer kept, according to kept. kept
 // must not call the Manager.
 func (m *Manager) CancelKept(kept func(Image, Scope) bool) {
 	m.mu.Lock()

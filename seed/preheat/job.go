@@ -37,10 +37,11 @@ type Request struct {
 	// Authorization is the header for the registry. It is kept in memory until the job ends. After
 	// a restart, the job continues with the operator's own credentials.
 	Authorization string
-	// Kept says that the hosts of the scope keep the image (package keep). They then take turns,
-	// and the job ends with the wish.
+	// Kept says that the hosts of the scope keep the image (package keep). They then take turns to
+	// fetch it, and the job is cancelled if the image is no longer kept.
 	Kept bool
-	// Wish is the version of that wish, if a node succeeds only when it can keep the image. Else 0.
+	// Wish is the version of the keep.Wish for the image, if a node should succeed only when it
+	// can keep the image. Otherwise it is 0.
 	Wish int64
 
 	ownPlatform  bool // Platforms was empty
@@ -92,8 +93,9 @@ func (r Request) Validate() error {
 // maxAuthorization is the maximum length of Request.Authorization in bytes.
 const maxAuthorization = 16 << 10
 
-// promisesReady reports whether the success of a job says that hosts have the image as it was when
-// the job was requested. Each host then takes the image for its own platform.
+// promisesReady reports whether a successful job guarantees that hosts have the version of the
+// image that was current when the job was requested. Each host then takes the image for its own
+// platform.
 func (r Request) promisesReady() bool { return r.Unpack || r.Kept }
 
 // equal reports whether two requests ask for the same job, so that one job is enough. They may
@@ -125,7 +127,8 @@ type Job struct {
 	LeftOut   []LeftOut `json:"left_out,omitempty"`
 	Zones     []Zone    `json:"zones,omitempty"`
 	Nodes     []Node    `json:"nodes,omitempty"`
-	// IncompleteZones may have nodes that the job has missed, because none of theirs has listed them.
+	// IncompleteZones may have nodes that the job has missed, because no node of these zones has
+	// sent a list of members.
 	IncompleteZones []string `json:"incomplete_zones,omitempty"`
 }
 
@@ -241,8 +244,8 @@ func (j Job) bounded() Job {
 	return j
 }
 
-// fetched returns how many bytes of a blob a node has. One that has succeeded or was skipped lacks
-// none.
+// fetched returns how many bytes of a blob a node has. A node that has succeeded or was skipped
+// counts as having all of them.
 func (j *job) fetched(node, blob int) int64 {
 	size := j.Layers[blob].Size
 	if s := j.Nodes[node].State; s == Succeeded || s == Skipped {

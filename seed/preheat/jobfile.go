@@ -17,7 +17,8 @@ import (
 // maxRecord is the maximum size of a job's file in bytes.
 const maxRecord = 64 << 20
 
-// crashFile is the file among those of the jobs in which package crashes counts.
+// crashFile is the name of the file in the jobs' directory in which package crashes counts the
+// crashes.
 const crashFile = "running"
 
 // jobDir stores jobs in a directory, each in a file ID.json with mode 0600. Files are replaced

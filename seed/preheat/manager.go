@@ -68,8 +68,8 @@ type Config struct {
 	Runtime Runtime
 	// Turn waits until this node may fetch a kept image, or ctx ends. If it is nil, nobody waits.
 	Turn func(ctx context.Context, image string) (end func())
-	// Confirm returns nil if this node keeps an image by its own means. wish is Request.Wish of a job
-	// of owner. If Confirm is nil, this node confirms nothing.
+	// Confirm returns nil if this node can keep an image without the help of the job's owner. wish
+	// is Request.Wish of that job. If Confirm is nil, this node confirms nothing.
 	Confirm func(ctx context.Context, owner peer.ID, image string, wish int64) error
 	// Fetching is called while this node fetches an image, so that it can find the image by its tag
 	// later. Tag and digest may be another node's claim. It may be nil.
@@ -160,8 +160,8 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 // Create queues a job, stores it on disk and returns it. If an equal job is queued or running,
-// Create returns that one and creates none; for images that are unpacked or kept, only if it is
-// queued. Errors wrap ErrInvalid, ErrUnlisted, ErrBusy or ErrClosed.
+// Create returns that job instead. For an image that is unpacked or kept, it does so only if the
+// equal job is still queued. Errors wrap ErrInvalid, ErrUnlisted, ErrBusy or ErrClosed.
 func (m *Manager) Create(r Request) (Job, error) {
 	r, err := m.validate(r)
 	if err != nil {
@@ -185,7 +185,7 @@ func (m *Manager) validate(r Request) (Request, error) {
 	return r, err
 }
 
-// add creates the job for a request. If an equal job does as well, it returns that one instead.
+// add creates the job for a request, or returns an equal job that serves the request as well.
 func (m *Manager) add(r Request) (*job, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -53,7 +53,9 @@ type fetchOrder struct {
 	Platform string `json:"platform,omitempty"`
 
 	incomplete bool // an attestation could not be read
-	fromOwner  bool // another node has sent the order, and supplies the blobs if this one cannot read them
+	// fromOwner means that another node has sent the order. That node supplies the blobs if this
+	// one cannot read them from the registry.
+	fromOwner bool
 }
 
 // jobQuery requests a job from its owner, or cancels it.

@@ -34,7 +34,8 @@ type Origin interface {
 	// Artifact is like Manifest, for an attestation or a signature. A refusal of it does not count
 	// for the image.
 	Artifact(ctx context.Context, i Image, authorization string) (Document, error)
-	// Referrers lists the referrers of an attestation. For now and the errors, see Digest.
+	// Referrers lists the referrers of an attestation. The argument now and the errors are as for
+	// Digest.
 	Referrers(ctx context.Context, attestation Image, authorization string, now bool) (Referrers, error)
 
 	// Has reports whether the registry has a blob. If it does not tell, the result is true.

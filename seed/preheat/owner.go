@@ -104,8 +104,8 @@ func (m *Manager) findOwners(ctx context.Context, tag uint32) (owners []Member, 
 	return owners, nil
 }
 
-// askMember sends a query for a job to one member. If that has too many open ones, it fails at
-// once: the callers hold slots of the admin port and the preheat address.
+// askMember sends a query for a job to one member. It fails at once if too many queries to that
+// member are open, because each caller occupies a slot of the admin port or the preheat address.
 func (m *Manager) askMember(ctx context.Context, n Member, q jobQuery) (Job, error) {
 	release, ok := m.queries.Try(string(n.ID))
 	if !ok {

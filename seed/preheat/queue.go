@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// stallTime is how long a node may report no progress before jobs stop holding up others for
-	// it.
+	// stallTime is how long a node may report no progress before the jobs that wait for it give up
+	// their slots.
 	stallTime = 10 * time.Second
-	// maxProgressed is for how many nodes the time of the last progress is remembered.
+	// maxProgressed is the number of nodes for which the time of the last progress is remembered.
 	maxProgressed = 4096
 )
 
@@ -78,10 +78,10 @@ func (m *Manager) awaitEndOrStall(ctx context.Context, j *job) {
 	}
 }
 
-// stalled reports whether all nodes that still work on a job are other nodes that have lately
-// reported no progress. A node that is busy with another job is slow, not stalled: more orders
-// would only run into their time-outs there. So is one that has all blobs: its runtime reports
-// nothing while it unpacks them.
+// stalled reports whether a job only waits for other nodes that have lately reported no progress.
+// A node that is busy with another job is slow, not stalled, and more orders would only time out
+// there. A node that has all blobs is not stalled either, because its runtime reports nothing
+// while it unpacks them.
 func (m *Manager) stalled(j *job) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -32,8 +32,8 @@ func howToAllow(registry, where string) string {
 	return fmt.Sprintf("run `%s` %s, or add %[3]s=https://%[3]s to the node's --registry", clientsetup.AllowCommand(registry), where, registry)
 }
 
-// Remedy takes a node's reason for not keeping an image, and returns what to do, and the cause.
-// Neither names the image. The cause is nil if it is none of the known ones. Remedy compares text,
+// Remedy takes a node's reason for not keeping an image, and returns what to do and the cause.
+// Neither result names the image. The cause is nil if it is not a known one. Remedy compares text,
 // because nodes send each other their reasons as text.
 func Remedy(reason string) (do string, cause error) {
 	for _, r := range remedies {

@@ -20,9 +20,9 @@ import (
 
 var errFailed = errors.New("not fetched for the platform of that node")
 
-// fetchAt has another node fetch the blobs of an order, and calls tell with their progress. It
-// repeats the order if the node is unreachable, busy, or stops responding. The node then begins
-// with reports on what it already has. A busy node is asked again until ctx ends.
+// fetchAt makes another node fetch the blobs of an order, and calls tell with their progress. It
+// repeats the order if the node is unreachable, busy, or stops responding. The node then first
+// reports what it already has. A busy node is asked again until ctx ends.
 func (m *Manager) fetchAt(ctx context.Context, to Member, o fetchOrder, tell func(report)) (note string, err error) {
 	for attempt, failures := 1, 0; ; attempt++ {
 		note, err := m.fetchAtOnce(ctx, to, o, tell)

@@ -185,8 +185,8 @@ func (m *Manager) resolve(ctx context.Context, r Request) (c Contents, authoriza
 	return c, authorization, err
 }
 
-// mayBePublic reports whether an image is worth a try without the credentials that have failed with
-// err. Token servers refuse an expired password for public images too.
+// mayBePublic reports whether to try an image without credentials, after they have failed with
+// err. Token servers refuse an expired password even for public images.
 func mayBePublic(i Image, authorization string, err error) bool {
 	return !i.Model && authorization != "" && errors.Is(err, oci.ErrUnauthorized)
 }

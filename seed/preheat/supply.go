@@ -17,8 +17,8 @@ const supplyTimeout = 15 * time.Second
 
 var errNotSupplied = errors.New("no node with credentials supplies the private image")
 
-// whileSupplied returns a context for the work of one node, which ends with errNotSupplied if that node
-// waits in vain.
+// whileSupplied returns a context for the work of one node. The context ends with errNotSupplied
+// if that node waits for blobs that no node can supply.
 func (m *Manager) whileSupplied(ctx context.Context, j *job, node int) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {

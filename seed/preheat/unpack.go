@@ -43,11 +43,11 @@ func (o fetchOrder) unpackImage() (Image, error) {
 	return i, err
 }
 
-// unpackHere carries out an order on a host with a runtime. It returns nil once the name of the
-// image stands for the digest of the order there.
+// unpackHere carries out an order on a host with a runtime. It returns nil once the runtime has
+// the image under its name, with the digest of the order.
 //
 // The host reads the manifests itself. It may have another platform than the node that gave the
-// order, and that node must not decide what a name stands for in this runtime.
+// order, and that node must not decide which image a name means in this runtime.
 func (m *Manager) unpackHere(ctx context.Context, o fetchOrder, authorization string, tell func(report)) (note string, err error) {
 	named, err := o.unpackImage()
 	if err != nil {
@@ -108,7 +108,8 @@ func (m *Manager) chooseImage(ctx context.Context, o fetchOrder, images []imageP
 		if failure != nil {
 			return imageParts{}, failure
 		}
-		// Runtimes believe an index. Without one they look at neither variant nor version.
+		// Runtimes trust the platform that an index names. Without an index they compare only OS
+		// and architecture, not variant or version.
 		made := v1.Platform{OS: config.OS, Architecture: config.Architecture}
 		if image.indexed || made.OS == "" || made.Architecture == "" || host.Fits(made) {
 			image.diffIDs = config.RootFS.DiffIDs
@@ -183,8 +184,9 @@ func (m *Manager) openBlobs(i *unpack.Image, o fetchOrder, image imageParts) (cl
 	return closeAll, nil
 }
 
-// confirmTag fails if a tag does not name this digest any more: the runtime would pull another
-// image. It also brings the mirror up to date, which the runtime is going to ask.
+// confirmTag fails if a tag no longer names this digest, because the runtime would then pull
+// another image. It also updates the mirror's record of the tag, which the runtime is about to
+// request.
 func (m *Manager) confirmTag(ctx context.Context, named Image, d digest.Digest, authorization string) error {
 	if named.Tag == "" {
 		return nil
