@@ -44,7 +44,8 @@ func (configFlag) BeforeResolve(ctx *kong.Context, trace *kong.Path) error {
 	return c.checkValues(ctx)
 }
 
-// checkValues returns the first error that Resolve would return. kong would put a flag before it.
+// checkValues returns the first error that Resolve would return. If Resolve reported it, kong
+// would put the name of a flag in front of the message.
 func (c *fileConfig) checkValues(ctx *kong.Context) error {
 	for _, f := range runFlags(ctx.Model) {
 		if isOnCommandLine(ctx, f) {

@@ -54,8 +54,8 @@ func (d *doctorCommand) checkOutage(ctx context.Context, std cli.Streams) error 
 	return d.report(std, checks, answers)
 }
 
-// checkImage returns the check for the first runtime that would not get an image, or else for the
-// last.
+// checkImage returns the check for the first runtime that would not get an image. If all would get
+// it, it returns the check for the last one.
 func (d *doctorCommand) checkImage(ctx context.Context, runtimes setup.Runtimes, name string) (c node.OutageCheck, err error) {
 	name, byPath := runtimes.CutNode(name)
 	image, err := preheat.ParseImage(name, oci.DockerHub)

@@ -54,7 +54,7 @@ func (f *fleetCommand) Run(ctx context.Context, std cli.Streams) error {
 	})
 }
 
-// forget makes all hosts stop missing those of --forget.
+// forget makes all hosts stop reporting the hosts of --forget as lost.
 func (f *fleetCommand) forget(ctx context.Context, std cli.Streams) error {
 	if f.Image != "" {
 		return cli.Usagef("--forget and --image cannot be used together")

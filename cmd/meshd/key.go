@@ -123,8 +123,9 @@ func readOperatorKey(path string) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-// adviseSudo replaces the error of a user who may not use a key file. The original advises to change
-// the file's owner or the user, which is right only for a node.
+// adviseSudo replaces the error for a user who may not use a key file by the advice to use sudo.
+// The original error advises changing the file's owner or the user, which is right only for a
+// node.
 func adviseSudo(path string, err error) error {
 	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
 		return fmt.Errorf("%s: %w: run this command with sudo", path, fs.ErrPermission)

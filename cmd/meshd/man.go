@@ -17,8 +17,8 @@ func (manCommand) Run(ctx *kong.Context, std cli.Streams) error {
 	return usage.WriteMan(std.Out, ctx.Model, versionText())
 }
 
-// complete prints completions of a command line if a shell has started the program for them, as
-// `complete -C meshd meshd` makes bash do, and reports whether it has.
+// complete prints the completions of a command line if a shell has started the program for that
+// purpose, and reports whether it has. bash does so after `complete -C meshd meshd`.
 func complete(app *kong.Application, std cli.Streams) bool {
 	line, ok := os.LookupEnv("COMP_LINE")
 	if !ok {

@@ -64,7 +64,7 @@ func sharesText(disk, ownZone, otherZones, registry int64) string {
 	return cmp.Or(strings.Join(out, ", "), "-")
 }
 
-// waitsText says for whom the client waited, the longest first.
+// waitsText says for which sources the client waited, the longest wait first.
 func waitsText(waits []node.Wait) string {
 	names := map[string]string{"origin": "registry", "peers": "peers (not delivered)", "": "missing data"}
 	var out []string

@@ -18,8 +18,9 @@ import (
 	"github.com/meshd-project/meshd/node/admin"
 )
 
-// keep has hosts keep the images ready (--keep), and returns those for which that has worked. The
-// node asks the registry about each, so registries are not asked one after the other.
+// keep makes hosts keep the images ready (--keep), and returns the images for which that has
+// worked. The node asks the registry about each image, so keep handles different registries in
+// parallel.
 func (p *preheatRunCommand) keep(ctx context.Context, std cli.Streams) (kept []string, err error) {
 	if p.TokenFile != "" || len(p.Include)+len(p.Exclude) > 0 {
 		return nil, errors.New("--keep: hosts keep whole models and read them with their own tokens, so leave out --include, --exclude and --token-file")

@@ -95,7 +95,7 @@ func printLastHour(w io.Writer, now *node.Pulls) {
 		units.Rounded(disk), units.Rounded(zone), units.Rounded(otherZone), units.Rounded(origin))
 }
 
-// troubleText adds to what a node says about failed pulls how to learn more.
+// troubleText formats a node's sentence about failed pulls, and adds the command that shows more.
 func troubleText(s string) string {
 	return strings.ToUpper(s[:1]) + singleLine(s[1:]) + " (sudo meshd pulls --failed)"
 }

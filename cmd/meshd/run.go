@@ -33,7 +33,8 @@ type runCommand struct {
 // nodeFlags is a node.Config without its methods, because kong would call Validate too early.
 type nodeFlags node.Config
 
-// useAsDefaults makes the values that the flags of `meshd run` have now their defaults, unless a tag has one.
+// useAsDefaults makes the current values of the flags of `meshd run` their defaults, unless a
+// flag's tag has a default.
 func useAsDefaults(k *kong.Kong) error {
 	for _, f := range runFlags(k.Model) {
 		if f.HasDefault || f.Target.IsZero() && !strings.Contains(f.Help, "${default}") {

@@ -47,9 +47,9 @@ func sourceText(s config.Source) string {
 	return file + ", and flags or variables for " + strings.Join(s.Overridden, ", ")
 }
 
-// canStartText is the verdict of a check that has succeeded with a settings file, or with none. The
-// operator may take it for one about the service. So if the check has left out the service's file,
-// or has read it with root's rights, the service is checked too.
+// canStartText returns the verdict of a check that has succeeded. file is the settings file, or
+// "". The operator may assume that the verdict holds for the service. So if the check has left out
+// the service's file, or has read it with root's rights, canStartText checks the service too.
 func canStartText(ctx context.Context, file string) string {
 	const canStart = "A node can start with this configuration."
 	service, ok := unit.Find(ctx)

@@ -8,8 +8,8 @@ import (
 	"github.com/meshd-project/meshd/internal/units"
 )
 
-// parseSince returns the time that a person means: today, yesterday, a duration before now, a time of
-// day (the last one), a date, or both.
+// parseSince parses a time as people write it: today, yesterday, a duration before now, a time of
+// day (its latest occurrence), a date, or a date with a time.
 func parseSince(text string, now time.Time) (time.Time, error) {
 	text = strings.TrimSpace(text)
 	midnight := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, now.Location())

@@ -23,7 +23,7 @@ func didYouMean(name string, known []string) string {
 	return ", did you mean " + best + "?"
 }
 
-// distance returns how many letters have to be added, removed or replaced to make b of a.
+// distance returns how many letters have to be added, removed or replaced to turn a into b.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1) // from the first letters of a to those of b
 	for j := range row {
@@ -44,8 +44,8 @@ func distance(a, b string) int {
 	return row[len(b)]
 }
 
-// oneDash returns a word of the command line such as -zone, which kong takes for the flags -z, -o, -n
-// and -e, if there is a flag --zone. It returns "" if there is no such word.
+// oneDash finds a long flag that was typed with one dash, such as -zone for --zone. kong would
+// take that for the flags -z, -o, -n and -e. oneDash returns "" if there is none.
 func oneDash(app *kong.Application, args []string) string {
 	known := map[string]bool{}
 	for _, cmd := range app.Leaves(false) {

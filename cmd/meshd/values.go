@@ -115,8 +115,9 @@ func (m *minFree) UnmarshalText(text []byte) (err error) {
 	return nil
 }
 
-// expandHome replaces ~/ in a path, which may follow file: or unix:, by the home directory. Shells
-// do that only at the start of a word, and nobody does it in files.
+// expandHome replaces a leading ~/ in a path by the home directory. The path may follow file: or
+// unix:. Shells expand ~/ only at the start of a word, and nothing expands it in a configuration
+// file.
 func expandHome(value string) (string, error) {
 	prefix, path := "", value
 	for _, p := range []string{"file:", "unix:"} {

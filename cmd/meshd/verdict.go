@@ -19,7 +19,8 @@ const aloneTimeout = 5 * time.Second
 // one of an earlier release.
 const aloneForUnknownReason = "If this host should have peers, `meshd doctor` says why it has none."
 
-// noTroubleFound ends a verdict without trouble. The check is quick because it leaves out much.
+// noTroubleFound ends a verdict without trouble. It points to the doctor, because the quick check
+// leaves out much.
 const noTroubleFound = "A quick check found no trouble. `meshd doctor` checks the rest, such as registries and clients."
 
 // printVerdict prints the first lines of `meshd status`: the size of the mesh, the share of bytes

@@ -15,8 +15,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// CRI is the path of the socket by which the kubelet and crictl pull with containerd or CRI-O. Most
-// hosts have no crictl. Two small calls do not need the libraries of gRPC and Kubernetes.
+// CRI is the path of the socket by which the kubelet and crictl pull with containerd or CRI-O.
+// This package talks to the socket itself, because most hosts have no crictl. Its two small calls
+// do not need the libraries of gRPC and Kubernetes.
 type CRI string
 
 // Check implements Puller.
@@ -27,7 +28,7 @@ func (c CRI) Pull(ctx context.Context, image string, login Login) error {
 	// The numbers are those of PullImageRequest, ImageSpec and AuthConfig in runtime.v1.
 	request := field(1, field(1, []byte(image)))
 	switch login {
-	case NoLogin: // it keeps containerd from using the logins in its settings
+	case NoLogin: // an empty login keeps containerd from using those in its settings
 		request = append(request, field(2, nil)...)
 	case MadeUpLogin:
 		auth := append(field(1, []byte(madeUpUser)), field(2, []byte(madeUpPassword))...)

@@ -93,8 +93,8 @@ func (d Docker) ReadsHostsFiles() bool {
 	return d.Version != "" && !d.ClassicStore && d.staysAtLeast(hostsFilesSince)
 }
 
-// PredatesHostNetwork reports whether the installed docker has a network of its own if it runs
-// rootless.
+// PredatesHostNetwork reports whether the installed docker is so old that it has a network of its
+// own when it runs rootless.
 func (d Docker) PredatesHostNetwork() bool {
 	return d.Installed != "" && !isAtLeast(d.Installed, hostNetworkSince)
 }

@@ -30,8 +30,8 @@ const madeUpUser, madeUpPassword = "meshd-check", "made-up"
 
 // Puller is a client that can be asked to pull an image.
 type Puller interface {
-	// Check returns an error unless the client works, so that a failed pull says something about
-	// its route.
+	// Check returns an error unless the client works. Only then does a failed pull say something
+	// about the client's route.
 	Check(context.Context) error
 	Pull(ctx context.Context, image string, login Login) error
 }

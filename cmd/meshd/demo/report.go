@@ -9,11 +9,13 @@ import (
 	"time"
 )
 
-// oneCopy is the highest number of copies that the report does not explain.
+// oneCopy is the highest number of copies that still counts as one, and needs no explanation in
+// the report.
 const oneCopy = 1.005
 
-// shared reports whether nodes that fetched so many copies from outside have shared the image. They
-// have if the number is nearer to one for all than to one each. A single node cannot share.
+// shared reports whether nodes have shared the image, given how many copies they fetched from
+// outside. They have if that number is nearer to one copy in all than to one copy for each node.
+// The result is true for a single node, which cannot share.
 func shared(copies float64, nodes int) bool { return nodes == 1 || copies < float64(1+nodes)/2 }
 
 // report has the results of the demo.

@@ -35,6 +35,6 @@
 //
 // # Concurrency
 //
-// A Job or Model is for one goroutine. Those with the same target take turns, also across
-// processes, because they lock its part or stage (lock.go).
+// A Job or Model is for one goroutine. Jobs and Models with the same target take turns, even
+// across processes, because they lock the target's part or stage (lock.go).
 package get

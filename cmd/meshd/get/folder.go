@@ -78,9 +78,10 @@ func (d *folder) untouched(f hub.Listed) bool {
 	return err == nil && r.listed(f.Path) == f && info.Size() == r.Size && info.ModTime().UnixNano() == r.Modified
 }
 
-// leftovers finds the files that do not belong to the revision with the files all. stale are safe to
-// delete: they came from this repository, the user has not changed them, and they are selected.
-// suspect are others that a program might load as a part of the model.
+// leftovers finds the files that do not belong to a revision. all lists the files of that
+// revision. The files in stale are safe to delete: they came from this repository, the user has
+// not changed them, and they are selected. suspect has the other files that a program might load
+// as a part of the model.
 func (d *folder) leftovers(ctx context.Context, all []hub.Listed, selected func(string) bool) (stale, suspect []string) {
 	current := map[string]hub.Listed{}
 	for _, f := range all {

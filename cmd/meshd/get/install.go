@@ -78,9 +78,10 @@ func (d *folder) create(s *stage, staged []hub.Listed) error {
 	return os.Rename(s.tmp(), d.dir)
 }
 
-// update changes an existing folder, which takes several renames. All old files leave before a new
-// one arrives, and configFile is the first to leave and the last to arrive. A process that is killed
-// in between thus leaves neither a mix of revisions nor something that looks like a model.
+// update changes an existing folder, which takes several renames. It moves all old files out
+// before it moves a new one in. configFile is moved out first, and moved in last. So a process
+// that is killed in between leaves neither a mix of revisions nor something that looks like a
+// model.
 func (d *folder) update(s *stage, staged []hub.Listed, stale []string, done *renames) error {
 	if i := slices.IndexFunc(staged, isConfig); i >= 0 {
 		staged[0], staged[i] = staged[i], staged[0]

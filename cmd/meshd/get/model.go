@@ -97,8 +97,9 @@ func (m *Model) selectFiles(all []hub.Listed) (wanted []hub.Listed, err error) {
 	return wanted, nil
 }
 
-// fill brings a folder to a revision. A process that has waited for another one trusts the record,
-// because otherwise all ranks of a job would hash the whole model in turn.
+// fill updates a folder to a revision. A process that has waited for another one trusts the record
+// instead of hashing the files. Otherwise all ranks of a job would hash the whole model, one after
+// the other.
 func (m *Model) fill(ctx context.Context, r revision, d *folder, s *stage, waited bool) error {
 	if err := s.keepOnly(r.all); err != nil {
 		return err

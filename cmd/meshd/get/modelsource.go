@@ -155,7 +155,8 @@ func noResponse(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.As(err, &failed) && failed.Status == 0
 }
 
-// listError gives an answer of the hub that is no list of files its exit code.
+// listError turns a response of the hub that is not a list of files into an error with an exit
+// code.
 func listError(err error) error {
 	switch hub.StatusOf(err) {
 	case 0:

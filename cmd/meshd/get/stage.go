@@ -28,8 +28,9 @@ type stage struct {
 }
 
 // stageDir returns where the stage for a target is. A target that does not exist is staged beside
-// its path. An existing one may be a mount point or have a read-only parent, so it is staged inside,
-// unless this user began the download before the target was created.
+// its path. An existing target is staged inside itself, because it may be a mount point or have a
+// read-only parent. The exception is a download that this user began before the target was
+// created.
 func stageDir(target string) string {
 	beside := target + partSuffix
 	info, err := os.Lstat(beside)

@@ -88,8 +88,8 @@ func needsNode(err error) bool {
 	return errors.As(err, &e) && e.Code == 1
 }
 
-// awaitNode converts the error of a source that stood in for a hanging node. If the download needs
-// the node, the result makes a Job try again for as long as the node hangs.
+// awaitNode converts the error of a source that was used in place of a hanging node. If the
+// download needs the node, the result makes a Job try again for as long as the node hangs.
 func awaitNode(err error) error {
 	var e *Error
 	if !needsNode(err) || !errors.As(err, &e) {

@@ -46,8 +46,8 @@ func (c clients) offerSetup(ctx context.Context, yes bool) (ran bool, err error)
 
 func commandLine(offer setup.Offer) string { return cli.ShellLine(offer.Command...) }
 
-// runSetup runs setup and the reloads that it asks for. Of setup's output it shows only the notes
-// and the registries that it has allowed, because its table is outdated after the reload.
+// runSetup runs setup and the reloads that it asks for. It shows only setup's notes and the
+// registries that setup has allowed, because setup's table is outdated after the reload.
 func (c clients) runSetup(ctx context.Context, offer setup.Offer) error {
 	self, err := os.Executable()
 	if err != nil {

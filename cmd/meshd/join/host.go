@@ -118,8 +118,8 @@ func ownerIn(info fs.FileInfo) owner {
 	return owner{int(stat.Uid), int(stat.Gid)}
 }
 
-// flagsForJoin returns those of the service's settings that say where the node and its files are.
-// The others may have variables, which only systemd can expand.
+// flagsForJoin returns the settings of the service that say where the node and its files are. It
+// leaves out the other settings, because they may have variables that only systemd can expand.
 func flagsForJoin(s unit.Service) (flags []string) {
 	for _, name := range []string{"mesh-key", "data-dir", "admin-addr", "admin-token-file"} {
 		if value := s.Setting(name); value != "" {

@@ -93,7 +93,8 @@ func (inv invitation) check() error {
 	return nil
 }
 
-// plainWord has the characters of addresses. So an address cannot be two values of a list.
+// plainWord matches only the characters of addresses, so that an address cannot turn into two
+// values of a list.
 var plainWord = regexp.MustCompile(`^[\w.:/%\[\]-]+$`)
 
 // isAddress reports whether a value of `bootstrap` names a node. An invitation must not make a node

@@ -136,8 +136,9 @@ func statusOf(ctx context.Context, node *cli.AdminFlags) (s api.Status, err erro
 // isInviter reports whether the node with this status has made the invitation.
 func (j *joining) isInviter(s api.Status) bool { return s.PeerID == j.invitation.PeerID }
 
-// settings returns what join writes into meshd.yaml. Within a mesh, the operator's choice of
-// `bootstrap` stays and join only adds to it, because that setting also says which nodes are trusted.
+// settings returns what join writes into meshd.yaml. If the host is in this mesh already, join
+// keeps the operator's values of `bootstrap` and only adds to them, because that setting also says
+// which nodes are trusted.
 func (j *joining) settings(ctx context.Context, node api.Status, isSameMesh bool) (list []setting) {
 	var kept []string
 	if isSameMesh {

@@ -138,8 +138,8 @@ func (u user) agrees(ctx context.Context, question, choices string) bool {
 	return answer == "y" || answer == "yes"
 }
 
-// discardTypedAhead drops what was typed before a question. An Enter too many after the invitation
-// is no answer.
+// discardTypedAhead drops what was typed before a question, so that an extra Enter after the
+// invitation does not answer it.
 func discardTypedAhead(tty *os.File) {
 	if tty.SetReadDeadline(time.Now().Add(50*time.Millisecond)) == nil {
 		_, _ = io.Copy(io.Discard, tty)

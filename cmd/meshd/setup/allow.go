@@ -17,9 +17,10 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// Peers can make the node contact an allowed registry (clientsetup.Settings.Allowed). So setup allows
-// only what root has named, or what it finds where only root can write. The routes also cover the
-// files of other users, but those never count here.
+// Peers can make the node contact an allowed registry (clientsetup.Settings.Allowed). So setup
+// allows only registries that root has named, or that it finds in places where only root can
+// write. The check of routes also reads the files of other users, but those never allow a
+// registry.
 
 // byHand stands in for the client in the record of `meshd setup registry`.
 const byHand = "named"
@@ -30,8 +31,8 @@ var rootsLoginFiles = []string{
 	"/root/" + dockerConfig, "/root/.config/containers/auth.json", "/run/containers/0/auth.json", kubeletLogins,
 }
 
-// allowedRecord returns the name of the record with the allowed registries of a client. It is apart
-// from the client's own record, because it is written later.
+// allowedRecord returns the name of the record with the allowed registries of a client. It is
+// separate from the client's own record, because it is written later.
 func allowedRecord(client string) string {
 	if client == "crio" {
 		client = containersRecord
@@ -53,9 +54,9 @@ func (h host) allowedEdit(client string, add []string, remove func(string) bool)
 	return e, allowed, err
 }
 
-// allowFound allows the registries that a plan's clients use, or with --undo takes them back. It runs
-// after the other edits, so that a second setup finds the same registries. Pulls do not depend on it,
-// so a host on which it cannot be noted gets only a note.
+// allowFound allows the registries that a plan's clients use, or removes them with --undo. It runs
+// after the other edits, so that a second setup finds the same registries. Pulls do not depend on
+// it, so if the record cannot be written, setup only prints a note.
 func (c *common) allowFound(w io.Writer, h host, p plan, clients []client) edit {
 	if h.userDir != "" || p.isTemporary {
 		return edit{}

@@ -22,8 +22,9 @@ type plan struct {
 	isTemporary bool     // the setup lasts as long as a pod, which cannot tell the node anything
 }
 
-// apply computes all edits, shows them, writes them, allows the clients' registries, lets the clients
-// show which way pulls take, prints that and what is left to do, and checks the node.
+// apply computes all edits, shows them, writes them, and allows the clients' registries. Then it
+// lets the clients prove which way pulls take, prints the result and what is left to do, and
+// checks the node.
 func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) error {
 	edits, err := c.edits(p.parts)
 	if err != nil {

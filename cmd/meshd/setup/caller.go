@@ -79,7 +79,7 @@ func withCallersRoutes(ctx context.Context, h host, clients []client, family, re
 
 func (r Route) isRootless() bool { return r.Variant == rootlessVariant }
 
-// addsNothingTo reports whether a route of the caller only repeats one of root.
+// addsNothingTo reports whether a route of the caller only repeats one of root's routes.
 func (r Route) addsNothingTo(root Route) bool {
 	switch {
 	case r.Client != root.Client, r.Registry != root.Registry:
@@ -121,7 +121,7 @@ func callersRoutes(ctx context.Context, h host, caller sudo.Caller, family, repo
 	return routes
 }
 
-// routeOf returns the route with commands that run as the caller.
+// routeOf converts the report to a Route whose commands run as the caller.
 func (rep report) routeOf(caller sudo.Caller) Route {
 	r := rep.Route
 	r.User = caller.Username

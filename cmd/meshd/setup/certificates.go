@@ -21,9 +21,10 @@ func certificateLines(dir string, deleted ...string) []string {
 // certificatesFor returns the settings for the hosts.toml of a registry's folder.
 func certificatesFor(dir string) []string { return certificateLinesFrom(certificateFolder(dir), dir) }
 
-// certificateFolder returns the folder with the certificates for a registry's folder dir. If that
-// is containerd's, and the user has nothing in it, it hides docker's folder from nerdctl and from
-// containerd 2.2. So docker's certificates apply.
+// certificateFolder returns the folder with the certificates for a registry's folder dir. That is
+// dir, unless dir belongs to containerd and has nothing of the user. Such a folder hides docker's
+// folder from nerdctl and from containerd 2.2, so certificateFolder returns docker's folder if the
+// user has one.
 func certificateFolder(dir string) string {
 	root, isContainerds := strings.CutSuffix(filepath.Dir(dir), defaultCertsDir)
 	if !isContainerds || filepath.Base(dir) == defaultFolder {

@@ -77,8 +77,8 @@ func isInstalled(program string) bool {
 	return err == nil
 }
 
-// isOnlyTheCallers reports whether each such program on the PATH belongs to the user who has run
-// sudo, so that root must not run it.
+// isOnlyTheCallers reports whether every program of this name on the PATH belongs to the user who
+// has run sudo. Root must not run such a program.
 func isOnlyTheCallers(program string) bool {
 	_, err := exec.LookPath(program)
 	isClient := program != "containerd" && program != "crio"

@@ -115,8 +115,8 @@ type registriesFlags struct {
 	Insecure []string `sep:"," placeholder:"HOST" help:"Let the node reach this registry or mirror with an unchecked certificate, or else without TLS, until --undo. It is needed if only a user's own registries.conf says insecure. May be repeated."`
 }
 
-// named returns the registries of the flags. The default of --registry, with or without further
-// registries, says nothing about which of them the host uses.
+// named returns the registries of the flags. If --registry has all its default registries, named
+// leaves those out, because the default does not show which of them the host uses.
 func (f registriesFlags) named() []string {
 	named := registriesOf(f.Registry)
 	if hasDefault := slices.Equal(sortedSet(named, wellKnown), named); hasDefault {

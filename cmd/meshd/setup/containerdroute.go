@@ -128,7 +128,7 @@ func (c containerdRouter) route(registry, _ string) Route {
 	return r
 }
 
-// alsoCopyingLogin returns a route of nerdctl with a command that mends its private pulls too.
+// alsoCopyingLogin extends the command of a route of nerdctl, so that it fixes private pulls too.
 func (c containerdRouter) alsoCopyingLogin(r Route) Route {
 	switch {
 	case r.Command == "", r.newLogin == "", c.ownLogin(r.Registry) == "":

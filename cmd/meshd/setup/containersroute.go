@@ -105,8 +105,8 @@ func (c containersRouter) rootsRegistries() []string {
 	return slices.DeleteFunc(names, func(name string) bool { return c.all.entry(name).Blocked })
 }
 
-// setup returns a command for all registries that the host uses, because --registry replaces the
-// list of the last setup.
+// setup returns a setup command that names all registries that the host uses, because --registry
+// replaces the list of the last setup.
 func (c containersRouter) setup(registry string, args ...string) string {
 	names := slices.DeleteFunc(sortedSet(c.used, []string{registry}), func(name string) bool {
 		_, err := mirrorPath(name)
@@ -169,8 +169,9 @@ func (c containersRouter) route(registry, repository string) Route {
 	return r
 }
 
-// partWithoutMirror returns a prefix below a name that has an entry of the user, or "". A made-up
-// image cannot be below all of them.
+// partWithoutMirror returns a prefix below name for which the user has an entry that setup has not
+// overridden, or "". A pull cannot find such prefixes, because one made-up image cannot be below
+// all of them.
 func (c containersRouter) partWithoutMirror(name string) string {
 	for _, prefix := range slices.Sorted(maps.Keys(c.users)) {
 		isBelow := strings.HasPrefix(prefix, name+"/")
@@ -181,7 +182,7 @@ func (c containersRouter) partWithoutMirror(name string) string {
 	return ""
 }
 
-// withPrivateWay returns the route with the login that the client has for the name atNode.
+// withPrivateWay adds to the route the login that the client has stored for the name atNode.
 func (c containersRouter) withPrivateWay(r Route, location, atNode string) Route {
 	for key := atNode; key != "." && key != "/"; key = path.Dir(key) {
 		if login, ok := c.logins[key]; ok {
@@ -193,8 +194,8 @@ func (c containersRouter) withPrivateWay(r Route, location, atNode string) Route
 	return r.withoutLogin()
 }
 
-// forUsersRoute returns a route of a user's own files with what the node may lack for it. Only the
-// system's setup can give the node a proxy, or let it read from insecure sources.
+// forUsersRoute adds to the route of a user's own files what the node may lack for it: a proxy, or
+// the permission to read from insecure sources. Only the system's setup can give the node those.
 func (c containersRouter) forUsersRoute(r Route, insecure []string) Route {
 	system := c.route(r.Registry, "")
 	r.proxy, r.proxyChanged = system.proxy, system.proxyChanged

@@ -49,8 +49,9 @@
 //	override.go         --override
 //	signatures.go       policy.json and registries.d
 //
-// Which way pulls take, for setup and for `meshd doctor`. The real client proves a route. Its files
-// only name the reason for a bypass, and the remedy:
+// The files below find out which way pulls take, for setup and for `meshd doctor`. Only a pull by
+// the real client proves a route. The client's files only give the reason for a bypass, and the
+// remedy:
 //
 //	route.go            Route; routetable.go prints the table of routes
 //	prove.go            a client pulls a made-up image, and the node says what has arrived

@@ -254,8 +254,8 @@ func (d dockerSetup) daemonPart(at position) part {
 	}
 }
 
-// positionInDaemon returns where meshd belongs in a daemon.json. setup does not move it there, because
-// it cannot tell its own entry from the user's.
+// positionInDaemon returns where meshd belongs in a daemon.json. Setup does not move an existing
+// entry there, because it cannot tell its own entry from the user's.
 func positionInDaemon(h host, path string) position {
 	data, _ := readFile(path) // the edit reports errors
 	text, _ := textfile.Decode(data)

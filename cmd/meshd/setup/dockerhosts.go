@@ -49,9 +49,9 @@ func (d dockerSetup) hostsParts(old, r record, at position, listed bool, notes i
 	return append(parts, d.nerdctlLinks(d.install.certs, parts)...)
 }
 
-// hostsFilesSuffice reports whether a hosts.toml takes pulls from docker.io to meshd. Then setup
-// leaves daemon.json to the tools that own it, unless it has mirrors: docker would ignore those,
-// and a copy of them would miss later changes.
+// hostsFilesSuffice reports whether a hosts.toml is enough to send pulls from docker.io to meshd.
+// Setup then leaves daemon.json to the tools that own it. That does not work if daemon.json has
+// mirrors: docker would ignore them, and a copy of them would miss later changes.
 func (d dockerSetup) hostsFilesSuffice(r record) bool {
 	if !d.daemon.ReadsHostsFiles() || len(d.mirrors()) > 0 || slices.Contains(r.Proxied, oci.DockerHub) {
 		return false

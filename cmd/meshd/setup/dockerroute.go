@@ -37,7 +37,8 @@ func (d dockerRouter) setup(args ...string) string { return d.command("docker", 
 
 func (d dockerRouter) registries() []string { return slices.Concat(d.rootsRegistries(), d.loggedIn) }
 
-// rootsRegistries counts the images too, because whoever may use the system's docker is as good as root.
+// rootsRegistries counts the images too, because every user of the system's docker has the power
+// of root anyway.
 func (d dockerRouter) rootsRegistries() []string {
 	insecure, _ := d.settings.insecure()
 	configured := slices.DeleteFunc(append(insecure, registriesIn(d.install.certs)...), func(name string) bool {
@@ -150,7 +151,7 @@ func (d dockerRouter) byHosts(r Route, hosts hostsInUse) Route {
 	return r.faulty(fault, d.setup())
 }
 
-// lacksDefault reports whether the plain setup leaves _default alone.
+// lacksDefault reports whether the plain setup does not add meshd to _default.
 func (d dockerRouter) lacksDefault() bool {
 	return d.whyNoDefault() != "" || positionInDaemon(d.host, d.install.daemon).last
 }

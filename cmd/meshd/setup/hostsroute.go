@@ -43,8 +43,8 @@ func (u hostsInUse) hasLogin(h host) bool {
 	return u.hiddenLogin || i >= 0 && loginFor(u.text, u.list[i]) != ""
 }
 
-// follow returns the route with the faults of this file.
-// plain is the command of the plain setup, and named the command for this registry.
+// follow adds the faults of this file to a route. plain is the command of the plain setup, and
+// named is the command for this registry.
 func (u hostsInUse) follow(h host, r Route, plain, named string) Route {
 	r.certs = u.dir
 	switch i := slices.IndexFunc(u.list, h.isMeshd); {
@@ -85,14 +85,14 @@ func (u hostsInUse) hasOldCopy() bool {
 	return public != nil && !bytes.Equal(theirs, ours)
 }
 
-// behind returns the route of a client that asks another mirror first.
+// behind returns the route of a client that asks another mirror before meshd.
 func (r Route) behind(first hostmirrors.Mirror, file, plain string) Route {
 	r.shadowed = true
 	return r.bypassWithAdvice(first.URL+" comes before meshd in "+file, "`"+plain+" --dry-run` says what keeps meshd from reading through that mirror")
 }
 
-// withFolder puts a copy of _default before a setup command, if the registry's new folder would
-// hide the user's settings there.
+// withFolder prefixes a setup command with one that copies _default, if the registry's new folder
+// would hide the user's settings in _default.
 func (u hostsInUse) withFolder(registry, command string) string {
 	if u.dir != "" && !u.isOwnFolder() && hasUsersSettings(u.dir) {
 		return copyFolderCommand(u.dir, registry) + " && " + command

@@ -77,7 +77,7 @@ func readLogin(ctx context.Context, source, registry string) (string, error) {
 	return login, nil
 }
 
-// printPrice says what the logins mean for the users of a client.
+// printPrice warns that all users of a client will pull with these logins.
 func (n namedRegistries) printPrice(w io.Writer, client string) {
 	for _, registry := range n.list() {
 		if n[registry] != "" {
@@ -133,9 +133,10 @@ func sameRegistry(a, b string) bool {
 	return strings.EqualFold(strings.TrimSuffix(a, ":443"), strings.TrimSuffix(b, ":443"))
 }
 
-// withNamed returns the host with the registries of the flags. withAccount are those that have a
-// login or the proxy from an earlier setup. If --undo names only some of these, the others need
-// the setup. Then withNamed turns the undo into a setup that drops the named registries.
+// withNamed returns the host with the registries of the flags. withAccount has the registries that
+// got a login or the proxy from an earlier setup. If --undo names only some of them, the others
+// still need the setup. Then withNamed turns the undo into a setup that drops the named
+// registries.
 func (c *common) withNamed(ctx context.Context, notes io.Writer, h host, f namedFlags, withAccount []string) (host, error) {
 	named, err := f.read(ctx, c.Undo)
 	switch others := slices.DeleteFunc(withAccount, named.has); {

@@ -12,8 +12,9 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 )
 
-// A user who has forgotten sudo is told just that, without notes and diffs. But some users may run
-// setup without sudo: the files are their own, or nothing changes. So the edits decide.
+// A user who has forgotten sudo gets only that message, without notes and diffs. But some users
+// may run setup without sudo, because the files are their own or nothing changes. So setup first
+// computes the edits, and checks the permissions for those.
 
 // needsRootError says that only root may read or change a file.
 type needsRootError struct{ cause error }
@@ -43,7 +44,7 @@ func (e edit) isPermitted() bool {
 	return !e.changes() || cli.MayWriteIn(filepath.Dir(target(e.path)))
 }
 
-// heldOutput keeps back what is written to it, until release.
+// heldOutput buffers what is written to it until release is called.
 type heldOutput struct {
 	to   io.Writer
 	held *bytes.Buffer // nil after release

@@ -70,7 +70,8 @@ func (r Route) probed(ctx context.Context, admin *cli.AdminFlags) Route {
 	return r
 }
 
-// unprobed returns the route if the node has not tried the registry. Only root may ask for that.
+// unprobed returns the route as it is reported if the node has not tried the registry. Only root
+// may ask the node to try one.
 func (r Route) unprobed() Route {
 	switch {
 	case r.Public && len(r.insecure) > 0:
@@ -134,13 +135,14 @@ func (r Route) after(result doctor.ProbeResult) Route {
 	return r
 }
 
-// unknownToProxy returns the route of a client whose proxy only passes its pulls on.
+// unknownToProxy returns the route of a client whose pulls the node's proxy passes through,
+// instead of serving them from the mesh.
 func (r Route) unknownToProxy() Route {
 	r.proxied = false
 	return r.bypassWithAdvice("the node's proxy does not serve it", "make sure that the node is upgraded, reads the same --setup-dir, and has no other proxy-rule for it")
 }
 
-// blockedBy returns the route with a further fault. Its command mends both.
+// blockedBy adds a further fault to the route. The command of the result fixes both faults.
 func (r Route) blockedBy(why, command string) Route {
 	hasFault := r.level() == doctor.Warn || r.level() == doctor.Fail
 	if !hasFault || r.Command == "" || r.PrivateWay == AfterReload {

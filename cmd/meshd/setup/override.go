@@ -20,9 +20,10 @@ type overridden struct {
 	insecure []string // the registries among them without a valid certificate
 }
 
-// overridePart returns the part for --override. Each copy has meshd before every source of the
-// user's entry, so that pulls ask the same sources in the same order. It renews the copies of
-// earlier setups, or drops them if the entry no longer allows one.
+// overridePart returns the part for --override, which has copies of the user's entries. Each copy
+// has meshd before every source of the original, so that pulls ask the same sources in the same
+// order. overridePart renews the copies of earlier setups, and drops a copy if its original can no
+// longer be overridden.
 func overridePart(h host, users configuredRegistries, names []string) (part, overridden) {
 	var (
 		o       overridden

@@ -35,8 +35,8 @@ type part struct {
 	unwanted  bool // setup removes the part instead of adding it
 	noBackup  bool // the client might read a backup beside the file too
 
-	// unmarked means that no marks in the file show what setup has added. The backup shows it
-	// instead; it is empty if there was no file.
+	// unmarked means that the file has no marks that show what setup has added. The backup shows
+	// that instead. It is empty if there was no file.
 	unmarked bool
 
 	access, accessAfterUndo *access // nil keeps that of the file
@@ -44,8 +44,8 @@ type part struct {
 	layer layer
 }
 
-// layer is a second change of a part's file, which comes and goes on its own. The part and its
-// backup see the file without the layer.
+// layer is a second change to a part's file, which is added and removed independently. The part
+// and its backup see the file without the layer.
 type layer struct {
 	remove func(old []byte) ([]byte, error) // nil if the file does not have the layer
 	add    func(old []byte) ([]byte, error) // nil if it is not to have it
@@ -151,8 +151,8 @@ func (p part) undo(old []byte) (edit, error) {
 	return e, err
 }
 
-// keep returns the edit that leaves the file alone because no backup shows that setup has changed
-// it.
+// keep returns an edit that leaves the file alone. It is for a file without a backup, so that
+// nothing shows that setup has changed it.
 func (p part) keep(e edit) (edit, error) {
 	without, err := p.remove(e.old)
 	if !bytes.Equal(without, e.old) {

@@ -69,7 +69,8 @@ func (c *common) checkPull(ctx context.Context, out io.Writer, h host, clients [
 	return nil
 }
 
-// conditionsOf returns what a sentence has to add if some routes are not proved.
+// conditionsOf returns the clauses that qualify a sentence about routes, for those that are not
+// proved.
 func conditionsOf(routes []Route) (text string) {
 	for _, r := range routes {
 		switch r.PublicWay {

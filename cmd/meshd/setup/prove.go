@@ -71,8 +71,8 @@ func (c client) prove(ctx context.Context, h host, r Route, below string) Route 
 	case c.unasked.why != "":
 		return r.unchecked(c.unasked)
 	}
-	// The first pull may go to the registry, so it never has the user's login. A fleet's checks with
-	// an old password would lock the account.
+	// The first pull may go to the registry, so it never has the user's login. Otherwise the
+	// checks of many hosts with an old password would lock the account.
 	first := daemons.NoLogin
 	if r.findsLogin {
 		first = daemons.MadeUpLogin
@@ -195,7 +195,7 @@ func (r Route) arrivedWithoutLogin(h host) Route {
 	switch {
 	case r.proxied && len(h.reloads) > 0:
 		return r.withWays(Mesh, AfterReload).faulty(notReloaded(r), strings.Join(h.reloads, " && "))
-	case r.outdated: // that has to be mended first
+	case r.outdated: // that has to be fixed first
 		return r.withWays(Mesh, Bypass)
 	}
 	return r.withoutLogin()

@@ -44,14 +44,15 @@ func (r registryHosts) isWanted(h host) bool {
 	return h.named.has(r.registry) || hasBlock(r.file()) && !h.dropped.has(r.registry)
 }
 
-// isOperators reports whether only --registry can have put meshd into the file.
+// isOperators reports whether the file needs the operator's --registry: without that flag, setup
+// would not have added meshd to it.
 func (r registryHosts) isOperators() bool {
 	return r.login != "" || hasUsersText(r.file()) || hasClientCertificate(r.dir)
 }
 
-// hasOnlyCAs reports whether the folder does nothing but name the registry's CAs. Its owner has not
-// chosen a way for pulls then. The node takes no client certificate, so such a folder needs
-// --registry.
+// hasOnlyCAs reports whether the folder only names the registry's CAs. Then its owner has not
+// chosen a route for pulls. A folder with a client certificate does not count, and needs
+// --registry, because the node does not use that certificate.
 func (r registryHosts) hasOnlyCAs(h host) bool {
 	if hasUsersText(filepath.Join(certificateFolder(r.dir), hostsFile)) {
 		return false

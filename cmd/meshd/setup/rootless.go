@@ -37,9 +37,9 @@ func (h host) forRootless(network daemons.Network) host {
 	return h
 }
 
-// checkRootless returns an error unless this user has a docker that can reach the node. A user who
-// gives hostLoopback may open docker's network later, or start a docker that is too old for the
-// host's network.
+// checkRootless returns an error unless this user has a docker that can reach the node. It is more
+// lenient with a user who gives hostLoopback as the address. That user may open docker's network
+// later, or start a docker that is too old for the host's network.
 func (h host) checkRootless(daemon daemons.Docker, notes io.Writer) error {
 	given := hostOf(h.addr) == hostLoopback
 	if !given && !h.isLoopback() {
@@ -66,8 +66,8 @@ func (h host) checkRootless(daemon daemons.Docker, notes io.Writer) error {
 	return nil
 }
 
-// formerURL returns the mirror that an earlier setup has given to a rootless docker if that was in
-// the other network. It is "" if the node is not on loopback.
+// formerURL returns the mirror that an earlier setup would have given to a rootless docker in the
+// other kind of network. It is "" if the node is not on loopback.
 func (h host) formerURL() string {
 	switch {
 	case hostOf(h.addr) == hostLoopback:

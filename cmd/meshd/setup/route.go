@@ -14,7 +14,7 @@ import (
 // Way says where pulls go.
 type Way string
 
-// The ways. Only a request that the node has seen gives Mesh.
+// These are the ways that a pull can take. A route is Mesh only if the node has seen a request.
 const (
 	Mesh        Way = "mesh"
 	NotChecked  Way = "not checked"
@@ -40,7 +40,7 @@ type Route struct {
 	PrivateWay Way    `json:"private_way"`
 	// BuildsBypass means that Private holds for pulls, but not for the base images of builds.
 	BuildsBypass bool `json:"builds_bypass,omitempty"`
-	// Command is a line for the shell that mends the route, "" if none is needed or known.
+	// Command is a shell command that fixes the route, or "" if none is needed or known.
 	Command string `json:"command,omitempty"`
 
 	// LacksReferrers means that the client asks only the registry for attestations.
@@ -61,7 +61,8 @@ type Route struct {
 	loggedIn   bool   // somebody on the host has a login for the registry
 	login      string // the Authorization that all pulls send to meshd; "" if each has its own
 
-	// The fields below give a reason and a command to what the node has seen, or cannot do.
+	// The fields below supply the reason and the command once the check shows what the node has
+	// seen, or what it cannot do.
 	unread       fault  // applies if the files are right, and still no request arrives
 	keepsLogin   string // the reason if no login arrives
 	newLogin     string // the command that gives meshd a login, or replaces it
@@ -76,11 +77,12 @@ type Route struct {
 	insecure      []string
 	allowInsecure string
 	// loginMirror is the registry's path at the node, for which podman has stored the login. It is
-	// set if podman first asks the node for another mirror's path: a check would end there.
+	// set if podman first asks the node for another mirror's path, because a check would end at
+	// that first request.
 	loginMirror string
 }
 
-// fault is a reason for a bypass, and the command that mends it.
+// fault is a reason for a bypass, and the command that fixes it.
 type fault struct{ why, command string }
 
 // router reads a client's files. They do not prove a route, but they name the reason for a bypass,
@@ -96,8 +98,9 @@ type router interface {
 	route(registry, repository string) Route
 }
 
-// newRoute returns a route without a known fault. proxy is that of the client, and noted the one
-// that setup has given to the node. setup makes the client's command lines.
+// newRoute returns a route without a known fault. proxy is the client's proxy, and noted is the
+// proxy that setup has given to the node. The function setup builds the setup commands for the
+// client.
 func newRoute(registry string, proxy, noted clientsetup.Proxy, setup func(args ...string) string) Route {
 	return Route{
 		Registry: registry, PublicWay: NotChecked, PrivateWay: NotChecked,
@@ -112,7 +115,7 @@ func (r Route) withWays(public, private Way) Route {
 	return r
 }
 
-// faulty returns the route with a fault, and the command that mends it.
+// faulty returns the route with a fault, and the command that fixes it.
 func (r Route) faulty(why, command string) Route {
 	r.why, r.Command = why, command
 	return r
@@ -134,7 +137,7 @@ func (r Route) bypass(why, command string) Route {
 	return r.withWays(Bypass, Bypass).faulty(why, command)
 }
 
-// bypassWithAdvice is like bypass, for faults that no command mends.
+// bypassWithAdvice is like bypass, for faults that no command fixes.
 func (r Route) bypassWithAdvice(why, advice string) Route {
 	r.advice = advice
 	return r.bypass(why, "")
@@ -142,7 +145,7 @@ func (r Route) bypassWithAdvice(why, advice string) Route {
 
 func (r Route) needsNode() bool { return r.proxied }
 
-// Remedy returns the command or advice that mends the route, "" if it needs none.
+// Remedy returns the command or advice that fixes the route, "" if it needs none.
 func (r Route) Remedy() string {
 	remedy := cmp.Or(r.Command, r.advice)
 	if r.User != "" {

@@ -17,8 +17,8 @@ func worseWay(a, b Way) Way {
 	return fromBestToWorst[max(slices.Index(fromBestToWorst, a), slices.Index(fromBestToWorst, b))]
 }
 
-// printRoutes prints a row for each registry, and then the commands that mend the routes. If the
-// host has several clients, the row has the worst of their ways.
+// printRoutes prints a row for each registry, and then the commands that fix the routes. If the
+// host has several clients, the row shows the worst of their routes.
 func printRoutes(out io.Writer, routes []Route) {
 	var registries, clients []string
 	for _, r := range routes {

@@ -178,7 +178,7 @@ func registriesOfImages(images []string) []string {
 	return registriesOf(slices.DeleteFunc(images, func(name string) bool { return !strings.Contains(name, "/") }))
 }
 
-// CutNode removes the node's address from an image that is named by path.
+// CutNode removes the node's address from an image name that begins with it.
 func (r Runtimes) CutNode(image string) (rest string, found bool) {
 	address, rest, _ := strings.Cut(image, "/")
 	if r.host.addr == "" || !r.host.isNode(address) {

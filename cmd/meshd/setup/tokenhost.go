@@ -15,8 +15,9 @@ import (
 // that were meshd, builds could not log in at a registry with its own CA. So the first host only
 // carries these settings, and has an address that refuses connections at once.
 //
-// It cannot be the registry, because docker asks every host for layers, whatever its capabilities.
-// And with TLS settings in meshd's own table, requests for tokens would fall back to plain HTTP.
+// That host cannot be the registry, because docker asks every host for layers, whatever its
+// capabilities. Nor can the TLS settings go into meshd's own table, because requests for tokens
+// would then fall back to plain HTTP.
 
 // neverResolves keeps a host out of the look-up of images, which needs the capability pull too.
 const neverResolves = `  capabilities = ["resolve"] # this table only gives TLS settings to builds`

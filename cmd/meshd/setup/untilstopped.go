@@ -11,7 +11,7 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// keepInterval is the time after which setup looks again whether its file is still there.
+// keepInterval is how often setup checks whether its file is still there.
 const keepInterval = 30 * time.Second
 
 // keepUntilStopped sets containerd up, repairs the setup until ctx ends, and then undoes it.

@@ -12,7 +12,8 @@ import (
 // forecastScenarios are what `meshd sim lab --plan` runs if no scenario is named.
 var forecastScenarios = []string{"plan-3-sites"}
 
-// forecast holds a plan from the running mesh of each scenario against the next rollout there.
+// forecast makes a plan from the running mesh of each scenario, and compares it with the next
+// rollout in that mesh.
 func (c *labCommand) forecast(ctx context.Context, std cli.Streams, runs []*netsim.Scenario) error {
 	for _, s := range runs {
 		f, err := lab.RunForecast(ctx, s, lab.Options{Progress: std.Err, Logs: c.Logs})

@@ -6,8 +6,8 @@ import (
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
 
-// proxyCommand is the hidden command `meshd sim proxy`: a link of the lab's chain of proxies. It
-// exits when its stdin is closed.
+// proxyCommand is the hidden command `meshd sim proxy`, which runs one proxy of the lab's chain.
+// It exits when its stdin is closed.
 type proxyCommand struct {
 	Addr string `required:"" help:"Listen address."`
 	Next string `required:"" help:"URL of the server behind this proxy."`

@@ -101,8 +101,9 @@ func number(id string) uint32 {
 	return uint32(n)
 }
 
-// firstStartArgs replaces a data directory that systemd has yet to make for the service, by one that
-// its user could make. The check does not make it.
+// firstStartArgs returns the flags for a check before the service's first start. systemd has not
+// made the data directory yet, so the flags name one that the service's user could make. The check
+// does not make it.
 func (s Service) firstStartArgs() []string {
 	dir := s.Setting("data-dir")
 	if _, err := os.Stat(dir); dir != config.ServiceDataDir || !errors.Is(err, fs.ErrNotExist) {
