@@ -20,12 +20,13 @@ import (
 
 var log = logging.Logger("meshd/ask")
 
-// closeWindow is more than a round trip, and less than it takes to give up on a dead host.
+// closeWindow is longer than a round trip, and shorter than the time that it takes to give up on a
+// dead host.
 const closeWindow = time.Second
 
-// Peer opens a stream to a node, on which talk writes the question and reads the answer. When ctx ends,
-// talk fails. Either node may close the connection as idle just when the question sets out. So if an open
-// connection closes within closeWindow, Peer asks once more.
+// Peer opens a stream to a node, on which talk writes the question and reads the answer. When ctx
+// ends, talk fails. Either node may close the connection as idle just when the question is sent.
+// So if an open connection closes within closeWindow, Peer asks once more.
 func Peer(ctx context.Context, h host.Host, id peer.ID, p protocol.ID, talk func(io.ReadWriter) error) error {
 	conns, began := h.Network().ConnsToPeer(id), time.Now()
 	err := askOnce(ctx, h, id, p, talk)
@@ -48,9 +49,9 @@ func askOnce(ctx context.Context, h host.Host, id peer.ID, p protocol.ID, talk f
 	return nil
 }
 
-// Serve calls answer for each question of another node: atOnce at a time, at most half of them for
-// one node, and each for at most timeout. It refuses all further questions. stop waits for the
-// answers under way, and their ctx ends.
+// Serve calls answer for each question of another node. It handles atOnce questions at a time, at
+// most half of them from one node, and each for at most timeout. It refuses all further questions.
+// stop ends the ctx of the running answers, and waits for them.
 func Serve(h host.Host, p protocol.ID, atOnce int, timeout time.Duration, answer func(ctx context.Context, from peer.ID, s io.ReadWriter) error) (stop func()) {
 	life, end := context.WithCancel(context.Background())
 	slots := share.New(atOnce, (atOnce+1)/2)

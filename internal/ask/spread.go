@@ -26,10 +26,10 @@ const (
 	newPeerInterval = 10 * time.Second
 )
 
-// Spread keeps a list that all nodes share up to date, until ctx is done. It calls exchange, which sends
-// this node's list to a peer and takes the peer's, for peers that this node connects to, for all
-// connected peers when changed gets a value, and for a random one every minute. So a change reaches
-// all nodes within seconds, and those that were away when they return.
+// Spread keeps a list that all nodes share up to date, until ctx is done. exchange sends this
+// node's list to a peer and takes the peer's. Spread calls it for peers that this node connects
+// to, for all connected peers when changed gets a value, and for a random peer every minute. So a
+// change reaches all nodes within seconds, and reaches absent nodes when they return.
 func Spread(ctx context.Context, h host.Host, changed <-chan struct{}, exchange func(context.Context, peer.ID) error) {
 	queue := make(chan peer.ID, maxQueued)
 	offer := func(p peer.ID) {
@@ -80,7 +80,8 @@ type exchanges struct {
 	all      sync.WaitGroup
 }
 
-// start begins an exchange with a peer, unless one is waiting: that will send the newest list.
+// start begins an exchange with a peer. It does nothing if an exchange with that peer is waiting,
+// because that one will send the newest list.
 func (e *exchanges) start(ctx context.Context, p peer.ID) {
 	if _, ok := e.waiting.LoadOrStore(p, nil); ok {
 		return

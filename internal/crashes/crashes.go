@@ -1,4 +1,4 @@
-// Package crashes keeps work that is resumed at each start from crashing a node for ever.
+// Package crashes prevents a crash loop caused by work that a node resumes at each start.
 //
 // A file says how often in a row each piece of work has begun without coming to an end. A clean
 // stop ends the work, so only crashes, kills and power cuts count. They count for all work that

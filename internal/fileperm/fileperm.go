@@ -148,10 +148,11 @@ func open(path string) (*os.File, fs.FileInfo, error) {
 	return f, info, nil
 }
 
-// Explain makes a permission error say that the file, or its directory, belongs to another user, and
-// what to do. Files that root has copied to a host are often like that, and a data directory in which
-// meshd once ran as root: a command gives them to this user. Those of a service have to stay with it.
-// Explain returns other errors unchanged.
+// Explain adds to a permission error that the file, or its directory, belongs to another user, and
+// what to do. That is common for files that root has copied to a host, and for a data directory in
+// which meshd once ran as root. For these, Explain suggests a command that gives them to this
+// user. It does not for the files of a service user, who has to keep them. Explain returns other
+// errors unchanged.
 func Explain(err error) error {
 	var at *fs.PathError
 	if !errors.Is(err, fs.ErrPermission) || !errors.As(err, &at) {

@@ -58,8 +58,8 @@ type Mirror struct {
 	Obstacle string
 }
 
-// HasPort reports whether the mirror is at this port. That is how meshd knows itself in a list,
-// because clients have many names for its host.
+// HasPort reports whether the mirror is at this port. meshd recognises itself in a list by the
+// port, because clients have many names for its host.
 func (m Mirror) HasPort(port string) bool {
 	u, err := url.Parse(m.URL)
 	return err == nil && u.Port() == port

@@ -24,7 +24,7 @@ type hostTable struct {
 }
 
 // Nowhere is a host that setup writes only for its TLS settings. Nothing can listen on its port.
-// docker names it if no source has sent a layer, so its path says that.
+// docker prints this URL if no source has sent a layer, so its path explains that.
 const Nowhere = "https://127.0.0.1:0/neither-meshd-nor-the-registry-sent"
 
 // hostsTOML is a hosts.toml. Its own table has the settings of Server, or else of the registry.

@@ -31,12 +31,13 @@ var (
 	ErrSelf   = errors.New("the mirror leads back to this node")
 )
 
-// processHeader has the value process in the answers of this process at /v2/.
+// processHeader is set to the value of process in the responses of this process at /v2/.
 const processHeader = "Meshd-Process"
 
 var process = rand.Text()
 
-// MarkOwn marks the node's answer to a request, so that a Pulse knows the node at any address.
+// MarkOwn marks the node's response to a request, so that a Pulse recognises the node at any
+// address.
 func MarkOwn(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/v2/" {
 		w.Header().Set(processHeader, process)
@@ -96,8 +97,9 @@ func (p *Pulse) IsDown() bool {
 	return time.Since(running.began) >= connectLimit
 }
 
-// Watch accompanies a request to the mirror, and probes the mirror unless ctx ends soon. It returns
-// what Err says after the probe, or nil if ctx ends first.
+// Watch is called for each request to the mirror, with a ctx that ends with the response. It
+// probes the mirror unless ctx ends within probeDelay. It returns the result of Err after the
+// probe, or nil if ctx ends first.
 func (p *Pulse) Watch(ctx context.Context) error {
 	if !sleep.For(ctx, probeDelay) {
 		return nil
@@ -133,8 +135,9 @@ func (p *Pulse) probe() *probe {
 	return p.running
 }
 
-// gotConn insists on a new connection, because on an old one a busy mirror looks like one that is
-// down. The transport speaks HTTP/1.1, and sends the probe again if an idle connection is closed.
+// gotConn closes a reused connection, so that the probe gets a new one. On an old connection, a
+// busy mirror looks like one that is down. The transport speaks HTTP/1.1, and sends the probe
+// again if an idle connection is closed.
 func (p *probe) gotConn(info httptrace.GotConnInfo) {
 	if info.Reused {
 		_ = info.Conn.Close()

@@ -28,8 +28,8 @@ var (
 	ErrDigest = errors.New("invalid digest")
 )
 
-// NoOutage is an error that is no sign of an outage, although it has no status. For example, the
-// registry has answered with wrong bytes.
+// NoOutage is an error that does not indicate an outage, although it has no status. For example,
+// the registry has responded with wrong bytes.
 type NoOutage string
 
 func (e NoOutage) Error() string { return string(e) }

@@ -31,7 +31,8 @@ type Response struct {
 	Body      []byte   // empty after a HEAD
 }
 
-// Verdict returns what the response means. In doubt, a 401 is a refusal and a 404 is final.
+// Verdict returns what the response means. Unless the response shows otherwise, a 401 is a refusal
+// and a 404 is final.
 func (r Response) Verdict() Verdict {
 	if r.Harbor && (r.harborLacksDatabase() || r.harborLacksStorage()) {
 		return Down

@@ -148,8 +148,8 @@ func hasClassicStore(r *http.Request) bool {
 	return strings.HasPrefix(r.UserAgent(), "docker/") && !strings.Contains(r.UserAgent(), "containerd")
 }
 
-// hold waits until the check has ended the pull. After any response of a mirror that gives no
-// image, such a dockerd would go on to the registry, and log in there.
+// hold waits until the check has ended the pull. If the mirror responded without an image, a
+// dockerd with the classic store would go on to the registry, and log in there.
 func hold(r *http.Request) {
 	select {
 	case <-r.Context().Done():

@@ -77,7 +77,8 @@ func (s *Slots) Close() {
 	<-s.closed
 }
 
-// partiesOf returns all that a slot for these keys counts for, in the order of Slots.limits.
+// partiesOf returns the parties whose limits apply to a slot with these keys, in the order of
+// Slots.limits.
 func partiesOf(keys []string) []string {
 	parties := make([]string, 1+len(keys))
 	for i, key := range keys {

@@ -1,4 +1,4 @@
-// Package sleep waits without outliving the work that it is for.
+// Package sleep has a sleep that ends early when its context does.
 package sleep
 
 import (

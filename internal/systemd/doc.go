@@ -7,8 +7,8 @@
 //	listeners.go  listening sockets: new connections wait in the kernel's queue
 //	requests.go   connections whose clients would give up if they were closed
 //
-// A socket unit would not do. A connection would start a stopped service, the addresses would have
-// to stand in the unit too, and it holds no open connections.
+// A socket unit would not work here. A connection would start a stopped service, the unit would
+// have to repeat the addresses, and it cannot hold open connections.
 //
 // # What the unit does
 //

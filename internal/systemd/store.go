@@ -92,8 +92,9 @@ func (s *Store) removeLost(names []string) {
 	}
 }
 
-// discardUntaken sends the waiting clients away, so that they go to the registry. It holds the lock
-// throughout, because a start that goes on needs the ports and the names.
+// discardUntaken closes the inherited sockets that were not taken, so that the waiting clients go
+// to the registry. It holds the lock throughout, because a start that continues meanwhile needs
+// the ports and the names.
 func (s *Store) discardUntaken() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// slips are what copying and editors put into a YAML file. A parser's error does not name them.
+// slips are mistakes that copying and editors put into a YAML file. The parser's errors do not
+// name them.
 var slips = []struct {
 	pattern *regexp.Regexp
 	problem string

@@ -16,7 +16,8 @@ const (
 	podAdvice      = "a pod cannot see whether its node has igzip (for containerd 2) and max_concurrent_unpacks (from 2.2 on): both make pulls quicker"
 )
 
-// AdviceHere is Advice for this host, with what only its containerd can tell.
+// AdviceHere returns the Advice for this host, and adds advice that depends on the configuration
+// of its containerd.
 func AdviceHere(ctx context.Context) []string {
 	dump, err := exec.CommandContext(ctx, "containerd", "config", "dump").Output()
 	if err != nil && os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
@@ -25,8 +26,8 @@ func AdviceHere(ctx context.Context) []string {
 	return adviceWith("/", dump)
 }
 
-// adviceWith returns the advice for a host on which `containerd config dump` prints dump. That has all
-// settings that this version knows.
+// adviceWith returns the advice for a host on which `containerd config dump` prints dump. The dump
+// has all settings that the installed version knows.
 func adviceWith(root string, dump []byte) (out []string) {
 	var config struct {
 		Version int // 3 since containerd 2
