@@ -27,7 +27,7 @@ type FileServer struct {
 	Data []byte
 	Sent atomic.Int64  // bytes of file content
 	Rate atomic.Int64  // bytes a second for each answer; 0 is no limit
-	Line *rate.Limiter // limits the bytes a second of all answers together; nil is no limit
+	Line *rate.Limiter // the server's link: limits the bytes a second of all answers together; nil is no limit
 
 	requests atomic.Int64 // for /etags/…
 

@@ -42,8 +42,8 @@ func (a *API) checkCoverage(ctx context.Context) []doctor.Check {
 	return coverageChecks(coverages, a.hostNames())
 }
 
-// byRegistry groups the tags of the first maxCoverages registries. It leaves out the registries that
-// no other host can mean.
+// byRegistry groups the tags of the first maxCoverages registries. It leaves out loopback and
+// link-local registries, which other hosts cannot pull from.
 func byRegistry(pulled []names.Record) map[string][]names.Record {
 	groups := make(map[string][]names.Record)
 	for _, rec := range pulled {
@@ -78,7 +78,8 @@ func coverageChecks(coverages []tags.Coverage, hosts map[string]string) (checks 
 	return checks
 }
 
-// describeCoverage returns the row for some registries with the result c, whose nodes have some names.
+// describeCoverage returns the row for the registries that have the result c. nodes has the names
+// of the trusted nodes in c.
 func describeCoverage(c tags.Coverage, registries, nodes []string) doctor.Check {
 	which, where := strings.Join(registries, ", "), strings.Join(nodes, " and ")
 	trusted := "the trusted node " + where

@@ -21,7 +21,8 @@ import (
 // fleetWait is how long a request for the fleet waits for an earlier one.
 const fleetWait = 10 * time.Second
 
-// fleetTimeout is the time for a response for which all members are asked, even twice.
+// fleetTimeout is the time for a response that needs answers from all members. It allows for
+// asking them twice.
 const fleetTimeout = 4 * time.Minute
 
 // allowFleetTimeout gives a response more time than the server does.
@@ -29,7 +30,7 @@ func allowFleetTimeout(w http.ResponseWriter) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(fleetTimeout)) // else the server's stays
 }
 
-// FleetAnswer says how this node is, for other members and for the report of this node itself.
+// FleetAnswer returns the state of this node, for other members and for this node's own report.
 func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 	h := a.history()
 	out := fleet.Answer{
@@ -85,7 +86,7 @@ func (a *API) troubles(h History) []string {
 	return append(out, a.Reads.Failing()...)
 }
 
-// share returns how much of some blobs is on this host.
+// share returns how many of the blobs, and how many of their bytes, are on this host.
 func (a *API) share(blobs []digest.Digest) *fleet.Share {
 	s := &fleet.Share{}
 	if free, reserved, err := a.Store.Space(); err == nil {
@@ -111,9 +112,9 @@ type Fleet struct {
 	Alone *doctor.Check `json:"alone,omitempty"` // see Verdict
 }
 
-// getFleet asks all members how they are, and with ?image=NAME how much of an image they have.
+// getFleet asks all members for their state, and with ?image=NAME how much of an image they have.
 // With ?traffic=true they add their traffic of the last hour, and which of the layers they have.
-// That answer is for plans, and leaves lost hosts out.
+// That response is for `meshd sim plan`, and leaves lost hosts out.
 func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
 	allowFleetTimeout(w)
 	var image *fleet.Image

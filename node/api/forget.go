@@ -9,7 +9,8 @@ import (
 	"github.com/meshd-project/meshd/node/fleet"
 )
 
-// postForget makes all members stop missing some lost hosts, and responds with those.
+// postForget makes all members stop reporting the named hosts as lost, and responds with these
+// hosts.
 func (a *API) postForget(w http.ResponseWriter, r *http.Request) error {
 	var body struct {
 		Hosts []string `json:"hosts"` // each a name, a peer id or zone=NAME
@@ -21,7 +22,7 @@ func (a *API) postForget(w http.ResponseWriter, r *http.Request) error {
 		return admin.Errorf(http.StatusBadRequest, "hosts: want names, peer ids or zone=NAME")
 	}
 	allowFleetTimeout(w)
-	members, _ := a.Census.Take(r.Context()) // hosts that are left out hear of it from their witnesses
+	members, _ := a.Census.Take(r.Context()) // hosts that are left out learn of it from other members
 	lost := slices.DeleteFunc(a.askFleet(r.Context(), members, fleet.Question{Lost: true}), func(h fleet.Host) bool { return !h.Lost })
 	for _, name := range body.Hosts {
 		if !slices.ContainsFunc(lost, func(h fleet.Host) bool { return isNamed(h, name) }) {

@@ -78,8 +78,8 @@ func (a *API) namesFor(r *http.Request) func(image string) bool {
 	return func(image string) bool { return public[repositoryOf(image)] }
 }
 
-// keepImage has all hosts of a scope keep an image ready. It asks the registry first, so that nobody
-// waits for an image that does not exist.
+// keepImage makes all hosts of a scope keep an image ready. It asks the registry first, so that
+// nobody waits for an image that does not exist.
 func (a *API) keepImage(w http.ResponseWriter, r *http.Request) error {
 	var body preheatBody
 	if err := admin.Decode(r, &body); err != nil {
@@ -116,7 +116,8 @@ type keptAnswer struct {
 	Warning string `json:"warning,omitempty"`
 }
 
-// warnOfScope says so if a scope has no host. That is no error: its hosts may start later.
+// warnOfScope returns a warning if a scope has no host. That is not an error, because its hosts
+// may start later.
 func (a *API) warnOfScope(scope preheat.Scope) string {
 	if err := a.Preheat.CheckScope(scope); err != nil {
 		return err.Error()
@@ -143,8 +144,8 @@ func (a *API) unkeepImage(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// addKept adds the images that hosts keep ready to a report on all hosts. Without the token it leaves out
-// what tells about images that may be private.
+// addKept adds the images that hosts keep ready to a report on all hosts. Without the token it
+// leaves out all information about images that may be private.
 func (a *API) addKept(r *http.Request, report *fleet.Report) {
 	wishes := a.keptImages()
 	if len(wishes) == 0 {

@@ -38,14 +38,14 @@ type OutageRequest struct {
 	Authorization string `json:"authorization,omitempty"` // the client's header for the registry
 }
 
-// OutageCheck says whether this host could pull an image if its registry were away now.
+// OutageCheck says whether this host could pull an image if its registry were unavailable now.
 type OutageCheck struct {
 	doctor.Check // What is the image
 
 	Digest   digest.Digest `json:"digest,omitempty"`
 	NamedBy  string        `json:"named_by,omitempty"` // the trusted node that answers for the registry
 	From     []string      `json:"from,omitempty"`     // hosts that have blobs of the image
-	Until    time.Time     `json:"until,omitzero"`     // when the registry's last answer stops serving
+	Until    time.Time     `json:"until,omitzero"`     // until when the registry's last response may be used
 	Missing  []string      `json:"missing,omitempty"`  // a tag, or digests
 	Attested bool          `json:"attested,omitempty"` // the image has attestations
 	// AttestationsMissing means that only clients which pull no attestations would get the image.
@@ -75,7 +75,8 @@ func (a *API) postOutage(w http.ResponseWriter, r *http.Request) error {
 	return admin.WriteJSON(w, http.StatusOK, p.OutageCheck)
 }
 
-// outagePull takes the steps of a pull in an outage, but only looks for the layers.
+// outagePull takes the steps of a pull in an outage, but only looks for the layers instead of
+// fetching them.
 type outagePull struct {
 	OutageCheck
 	api    *API

@@ -57,7 +57,7 @@ func (a *API) getPastPulls(w http.ResponseWriter, r *http.Request) error {
 	return admin.WriteJSON(w, http.StatusOK, out)
 }
 
-// hidePulls hides the names of images of which this node does not know that everybody may read them.
+// hidePulls hides the name of each image that this node does not know to be public.
 func (a *API) hidePulls(pulls []history.Pull) {
 	var public map[string]bool // repositories
 	for i := range pulls {

@@ -21,8 +21,8 @@ func isPrivate(p store.Pin) bool {
 	})
 }
 
-// hidePrivate returns a job without what tells the name or the content of a private image. Until the
-// image is resolved, nobody knows whether it is private.
+// hidePrivate removes from a job everything that reveals the name or the content of a private
+// image. Until the image is resolved, nobody knows whether it is private.
 func hidePrivate(j preheat.Job) preheat.Job {
 	if j.Digest != "" && !j.Private {
 		return j

@@ -94,8 +94,8 @@ func withBlobs(roots []catalog.Root) []catalog.Root {
 	return out
 }
 
-// share returns how much of a blob has arrived. A blob that is only streamed is never here as a
-// whole, so there the bytes count that have come.
+// share returns how much of a blob has arrived. A blob that is only streamed is never on disk as a
+// whole, so for such a blob share counts the received bytes.
 func share(p exchange.Pull) float64 {
 	if p.Size <= 0 {
 		return 0

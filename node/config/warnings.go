@@ -14,8 +14,8 @@ const (
 	leastRate = units.Rate(1 << 10)
 )
 
-// Doubts returns a text for each setting that is valid but probably not what the operator meant,
-// such as a cache of 50 bytes.
+// Doubts returns a warning for each setting that is valid but probably not what the operator
+// meant, such as a cache of 50 bytes.
 func (c *Config) Doubts() []string {
 	var out []string
 	amounts(reflect.ValueOf(*c), func(flag string, amount reflect.Value) {
@@ -51,8 +51,8 @@ func amounts(in reflect.Value, visit func(flag string, amount reflect.Value)) {
 	}
 }
 
-// DoubtRate returns a text if a rate limit is so low that its unit is probably missing, else "".
-// name is what the text calls the limit.
+// DoubtRate returns a warning if a rate limit is so low that its unit is probably missing, and ""
+// otherwise. name is what the warning calls the limit.
 func DoubtRate(name string, r units.Rate) string {
 	if r <= 0 || r >= leastRate {
 		return ""

@@ -21,7 +21,8 @@ func (n *Node) checkCacheSize(context.Context) []Check {
 		fmt.Sprintf("set --cache-size to %s or more; sudo meshd pulls --since 7d names it", cacheFor(size)))
 }
 
-// cacheFor returns a round cache size that still holds size bytes when it shrinks to nine tenths.
+// cacheFor returns a round cache size of which nine tenths are enough for size bytes. A full cache
+// shrinks to nine tenths.
 func cacheFor(size int64) units.Bytes {
 	need, unit := size+size/9, int64(1<<20)
 	if need > 1<<30 {

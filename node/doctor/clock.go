@@ -16,8 +16,8 @@ const (
 	maxClocks    = 16              // peers that are asked for the time
 	clockTimeout = 3 * time.Second // for all of them
 	clockSlack   = 10 * time.Second
-	// clockFail is how wrong this host's clock may be. Registries, their tokens and buckets refuse
-	// requests from a clock that is further off.
+	// clockFail is how far off this host's clock may be. Registries, their token servers and
+	// buckets refuse requests from a clock that is further off.
 	clockFail = 5 * time.Minute
 )
 

@@ -61,7 +61,8 @@ type Node struct {
 	BypassedPulls func() []BypassedPull
 	// LargestPull returns the size of the largest image or model that was pulled since some time.
 	LargestPull func(since time.Time) int64
-	// Bypassed returns the registries whose layers containerd has got past this node since some time.
+	// Bypassed returns the registries whose layers containerd has fetched without this node since
+	// the given time.
 	Bypassed func(ctx context.Context, since time.Time) []string
 	// HeldBy says in a sentence which rate limits slow this host; "" if none does.
 	HeldBy func() string

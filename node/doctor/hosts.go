@@ -44,8 +44,8 @@ type otherHost struct {
 	ports     reach.Ports
 	seed      bool
 	connected bool
-	gone      time.Duration // since when it is no member; 0 if it is one
-	away      time.Duration // since when a member that was connected cannot be dialed; else 0
+	gone      time.Duration // how long ago it stopped being a member; 0 if it is one
+	away      time.Duration // how long a formerly connected member has been unreachable; else 0
 	silent    bool          // it is connected, but does not answer pings
 
 	unreachable bool   // it says that others cannot dial it
@@ -55,7 +55,7 @@ type otherHost struct {
 	control, data error // of connecting to its ports; nil if it answers
 }
 
-// test is a member's try to connect to the ports of this node.
+// test is a member's attempt to connect to the ports of this node.
 type test struct {
 	by string // its name
 	reach.Answer
@@ -117,9 +117,10 @@ func (n *Node) askAround(ctx context.Context, list []topology.Member) survey {
 	return s
 }
 
-// otherHosts returns the hosts to try: seeds first, then members, then hosts that are gone. It leaves
-// out those that may not be members, are written off, or are back with another identity. In a large
-// mesh it takes only the neighbours: without a connection, closed ports look like a NAT or a dead host.
+// otherHosts returns the hosts whose ports to test: seeds first, then members, then hosts that are
+// gone. It leaves out hosts that are not admitted, are written off, or are back with another
+// identity. In a large mesh it takes only the neighbours, because without a connection, closed
+// ports look like a NAT or a dead host.
 func (n *Node) otherHosts() []topology.Member {
 	list := n.Topology.Hosts()
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
@@ -175,8 +176,9 @@ func portOf(addr string) string {
 	return port
 }
 
-// hasOtherKey reports whether a node with another key answers at a host's address. If the host is
-// connected, that is another one: private networks use the same addresses.
+// hasOtherKey reports whether a node with another key answers at a host's address. It returns
+// false if the host is connected. The answer then comes from a different machine, since private
+// networks use the same addresses.
 func (h *otherHost) hasOtherKey() bool { return !h.connected && errors.Is(h.control, p2p.ErrOtherKey) }
 
 // isMissingSeed reports whether a host is a seed that does not run.
@@ -192,16 +194,16 @@ func (h *otherHost) closed() string {
 	return h.ports.Closed(h.control == nil, h.data == nil)
 }
 
-// names reports whether a check names the host at an address ip:port.
+// names reports whether one of the checks of other hosts reports the host at an address ip:port.
 func (s *survey) names(addr string) bool {
 	return slices.ContainsFunc(s.hosts, func(h otherHost) bool {
 		return slices.Contains(h.addrs, addr) && (h.hasOtherKey() || h.isMissingSeed() || h.hasVanished() || h.closed() != "")
 	})
 }
 
-// withOtherKey returns the names of the hosts with another mesh key, sorted. A host that is known
-// here is judged by how its port answers, because those that report strangers remember them for a
-// minute after the key was corrected, on either side.
+// withOtherKey returns the names of the hosts with another mesh key, sorted. It judges a known
+// host by how its port answers, not by the lists of strangers. Those lists keep a host for a
+// minute after the key was corrected on either side.
 func (s *survey) withOtherKey() (others []string) {
 	known := slices.Clone(s.own)
 	for _, h := range s.hosts {
@@ -219,7 +221,8 @@ func (s *survey) withOtherKey() (others []string) {
 	return others
 }
 
-// checkKeys names the hosts with another mesh key. This node is in the mesh, or has not found it yet.
+// checkKeys names the hosts with another mesh key. It is for a node that is in the mesh, or has
+// not found it yet.
 func (m *mesh) checkKeys() []Check {
 	others := m.withOtherKey()
 	if len(others) == 0 {
@@ -275,8 +278,9 @@ func (m *mesh) checkPortsOfOthers() []Check {
 	return closedChecks(hosts, Warn, "ports of others", "%s closed on %s", "there")
 }
 
-// closedChecks returns a check for each text in hosts, which says what is closed. found is the format of its
-// result, and where says whose firewall to open.
+// closedChecks returns a check for each key of hosts. A key names the closed ports, and its value
+// has the hosts on which they are closed. found is the format of the check's result, and where
+// says whose firewall to open.
 func closedChecks(hosts map[string][]string, level Level, what, found, where string) []Check {
 	var out []Check
 	for _, closed := range slices.Sorted(maps.Keys(hosts)) {

@@ -36,8 +36,9 @@ func (n *Node) checkListing(ctx context.Context) []Check {
 	return listingChecks(listing, selfTrusted, others)
 }
 
-// listingChecks says whom a listing leaves out. Members that have died stay known for a while, and
-// no name lists them. So members count only if the name has exactly as many addresses as kube-dns gives.
+// listingChecks says which hosts a listing leaves out. Dead members stay known for a while,
+// although no name lists them. So missing members count only if the name has exactly as many
+// addresses as kube-dns returns at most.
 func listingChecks(l bootstrap.Listing, selfTrusted bool, members []topology.Member) []Check {
 	isListed := func(a multiaddr.Multiaddr) bool { return l.IPs[p2p.IPOf(a)] }
 	leftOut := 0

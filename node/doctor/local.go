@@ -89,7 +89,8 @@ func diskChecks(d disk, notKept *exchange.Shortage) []Check {
 	return []Check{space, {Fail, "cache", fmt.Sprintf("keeps nothing since %s: %s", notKept.Since.Local().Format(time.DateTime), notKept.Why), notKept.Do}}
 }
 
-// scarce is how many bytes more than --min-free are little, unless --min-free is small itself.
+// scarce is the free space above --min-free below which a disk counts as nearly full, unless
+// --min-free is small itself.
 const scarce = 3 << 30
 
 // check compares the free bytes with those that the store leaves free.

@@ -62,8 +62,8 @@ func (n *Node) checkMesh(ctx context.Context) []Check {
 	return m.checks(seeds)
 }
 
-// checks returns the results. seeds is what the number of seeds in each zone says, which counts only
-// if no seed is missing.
+// checks returns the results. seeds has the checks of the number of seeds in each zone. They are
+// used only if no seed is missing.
 func (m *mesh) checks(seeds []Check) []Check {
 	if addr := m.otherKeyAt(); m.connected == 0 && addr != "" && !m.answered() {
 		return one(Fail, "mesh key", fmt.Sprintf("%s does not have the key in %s, so this node is alone", addr, m.keyFile), m.adviceForOtherKey())

@@ -101,9 +101,10 @@ func mirrorCheck(m origin.HostMirror) Check {
 	}
 }
 
-// excuseDefault tells hosts that pull from their own registry only, and reach no other, how to end a
-// failed check of the default registry, which is the first. It turns the failure into a warning if another
-// registry answers or clients have pulled.
+// excuseDefault adjusts a failed check of the default registry, which is the first of checks. A
+// host may pull only from its own registry and reach no other, so the advice says how to make that
+// one the default. The failure becomes a warning if another registry answers or clients have
+// pulled.
 func excuseDefault(checks []Check, pulled bool) {
 	first := &checks[0]
 	if first.Level != Fail {

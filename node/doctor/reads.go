@@ -17,8 +17,8 @@ import (
 const (
 	// A read that is cancelled earlier than minUnanswered says nothing about the registry.
 	minUnanswered = 500 * time.Millisecond
-	// failuresInARow is how many failed reads are trouble even if the registry answers a HEAD, and
-	// failuresCountFor for how long.
+	// failuresInARow is how many failed reads count as trouble even if the registry answers a
+	// HEAD. failuresCountFor is how long they count.
 	failuresInARow   = 3
 	failuresCountFor = time.Hour
 
@@ -27,9 +27,10 @@ const (
 	recheckFor      = 24 * time.Hour // after the last read: the registry may have been given up
 )
 
-// Reads knows from which registries a seed cannot read. No pull fails for that, because hosts then
-// read for themselves. A failed read raises the suspicion, and HEAD requests for its blob confirm
-// or end it. All methods may be called from any goroutine, and do nothing on a nil Reads.
+// Reads tracks the registries from which a seed cannot read. That makes no pull fail, because
+// hosts then read from the registry themselves. A failed read makes a registry suspect, and HEAD
+// requests for the same blob confirm or clear the suspicion. All methods may be called from any
+// goroutine, and do nothing on a nil Reads.
 type Reads struct {
 	head func(context.Context, origin.BlobRequest) (int64, error)
 
@@ -53,8 +54,8 @@ func NewReads(head func(context.Context, origin.BlobRequest) (int64, error)) *Re
 
 const noAnswer = "no answer"
 
-// whyFailed says in a few words what is wrong with the seed's way to a registry, "" if err does not
-// show any such fault.
+// whyFailed says in a few words what is wrong with the seed's connection to a registry. It returns
+// "" if err shows no such fault.
 func whyFailed(err error, loggedIn bool) string {
 	var e *origin.Error
 	switch {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// checkSnapshotter reports images whose layers pass the node by. It names no image, because that
+// checkSnapshotter reports images whose layers bypass the node. It names no image, because that
 // may be private.
 func (n *Node) checkSnapshotter(ctx context.Context) []Check {
 	registries := n.Bypassed(ctx, time.Now().Add(-time.Hour))

@@ -9,7 +9,8 @@ import (
 )
 
 // checkUnpack checks the runtime's socket, and says how the clients of this host could unpack
-// layers faster. That is no fault of the host, and a container sees only its own files.
+// layers faster. That advice has the level OK: slower unpacking is not a fault, and a node in a
+// container sees only the container's files.
 func (n *Node) checkUnpack(ctx context.Context) []Check {
 	out := n.checkRuntime(ctx)
 	for _, advice := range tools.AdviceHere(ctx) {

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// reportZoneFor is how long a zone that has been lost is a problem. It may have been given up.
+	// reportZoneFor is how long a lost zone is reported as a problem. After that, the operator has
+	// probably given it up.
 	reportZoneFor = 24 * time.Hour
 	// reportHostsFor is the same for hosts of a zone that is still there, and for an old address.
 	reportHostsFor = time.Hour
@@ -77,7 +78,8 @@ func (m *mesh) checkOwnNAT() []Check {
 	return nil
 }
 
-// outsideAddr says at which address outside of this host members reach it, "" if at its own.
+// outsideAddr returns a clause that names the address outside of this host at which members reach
+// it. It returns "" if they reach it at its own address.
 func (m *mesh) outsideAddr() string {
 	for _, t := range m.tests {
 		if t.translated && t.ControlAtFrom {

@@ -27,8 +27,8 @@ type refusal struct {
 	counted bool      // the pull is in the Totals as a bypassed one
 }
 
-// add takes a refused request. A client whose login header was refused returns without any
-// credentials, so the first reason counts.
+// add records a refused request. The first reason counts, because a client whose login header was
+// refused returns without any credentials.
 func (r *refusal) add(o *outcome.Outcome, now time.Time) {
 	if r.why == "" {
 		r.why = o.Bypass
@@ -53,8 +53,8 @@ func (c *current) isOnlyRefused() bool {
 	return c.refusal.why != "" && !c.served && len(c.problems) == 0
 }
 
-// countBypass makes a refusal final if its client has had the time to return, and makes the pull a
-// bypassed one unless its repository may be misspelt. Pulls.mu is held.
+// countBypass makes a refusal final once its client has had the time to return with credentials.
+// It then counts the pull as bypassed, unless the repository may be misspelt. Pulls.mu is held.
 func (p *Pulls) countBypass(c *current, now time.Time) {
 	r := &c.refusal
 	if r.counted || r.at.IsZero() || now.Sub(r.at) < returnTimeout {
@@ -76,8 +76,8 @@ type Bypass struct {
 	Last     Pull
 }
 
-// Bypasses returns the registries with a recent bypassed pull and no private pull through this node
-// by the same runtime since, the newest first.
+// Bypasses returns the registries with a recent bypassed pull, the newest first. It leaves a
+// registry out if the same runtime has pulled a private image from it through this node since.
 func (p *Pulls) Bypasses(now time.Time) (out []Bypass) {
 	settled := make(map[route]bool)
 	reported := make(map[string]bool) // registries

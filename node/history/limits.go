@@ -8,8 +8,8 @@ import (
 	"github.com/meshd-project/meshd/internal/units"
 )
 
-// lowRate is a limit, in bytes a second, that people do not expect: they look for another reason why
-// a host is slow.
+// lowRate is the rate, in bytes per second, below which a limit is unexpectedly low. People then
+// look for another reason why a host is slow.
 const lowRate = 100e6 / 8
 
 // Limits are rates in bytes a second, 0 for no limit.

@@ -49,8 +49,8 @@ type Pull struct {
 	BytesIn exchange.Sources `json:"bytes_in"` // what the client got, by where it came from
 	// Size is how many bytes of layers or files the client got. One that it got again counts once.
 	Size int64 `json:"size,omitempty"`
-	// SecondCopy says why this node has read bytes from the registry that may have left it before. Of
-	// several reasons it is the one for most bytes.
+	// SecondCopy says why this node has read bytes from the registry that the registry may have
+	// sent to the mesh before. If there are several reasons, it is the one with the most bytes.
 	SecondCopy string `json:"second_copy,omitempty"`
 	// Waited says for whom the client waited longest.
 	Waited []Wait `json:"waited,omitempty"`
@@ -67,7 +67,7 @@ type Pull struct {
 
 // Wait is how long a client has waited for the bytes of a registry, or of a peer.
 type Wait struct {
-	Source  string  `json:"source"`         // zone, other_zone, origin, no_answer or peers; "" if nobody sent the bytes
+	Source  string  `json:"source"`         // zone, other_zone, origin, no_answer or peers; "" if the bytes never came
 	Host    string  `json:"host,omitempty"` // name or id of the peer
 	Seconds float64 `json:"seconds"`
 }
@@ -230,7 +230,7 @@ func (c *current) summary(now time.Time, name func(peer.ID) string) Pull {
 	}
 	result, why := c.result()
 	p.Result, p.Status, p.Cause, p.RegistryDown = result, why.status, why.text, why.registryDown
-	// Requests run side by side: what all of them waited is scaled to the time of the pull.
+	// Requests run in parallel, so the sum of their waits is scaled to the duration of the pull.
 	scale := min(1, took.Seconds()/max(c.busy.Seconds(), 1e-9))
 	waited := 0.0
 	for s, t := range c.waits {
@@ -254,7 +254,7 @@ func (c *current) summary(now time.Time, name func(peer.ID) string) Pull {
 	return p
 }
 
-// matters reports whether people may want to know about the pull: not if the client only compared a
+// matters reports whether the pull is worth listing. It is not if the client only compared a
 // manifest with the registry's. s is the summary of the pull.
 func (c *current) matters(s *Pull) bool {
 	if c.isOnlyRefused() {
@@ -269,8 +269,8 @@ func (c *current) matters(s *Pull) bool {
 // seconds returns d in seconds, without meaningless digits.
 func seconds(d time.Duration) float64 { return d.Round(10 * time.Millisecond).Seconds() }
 
-// result says how the pull stands. A refusal counts only if nothing was served: clients also ask for
-// signatures and the like that most images do not have.
+// result returns the state of the pull. A refusal counts only if nothing was served, because
+// clients also ask for signatures and the like that most images do not have.
 func (c *current) result() (r Result, why problem) {
 	r = Done
 	if c.active > 0 {

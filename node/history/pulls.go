@@ -137,8 +137,9 @@ func (p *Pulls) begin(key clientImage, o *outcome.Outcome, d *exchange.Delivery,
 	return c
 }
 
-// addManifest notes what the manifest lists that a request of the pull c gets, and returns the
-// request's pull. A manifest about the image of another pull, such as a signature, is part of that.
+// addManifest records the digests that a manifest lists, when a request of the pull c gets that
+// manifest. It returns the pull to which the request belongs. A manifest about the image of
+// another pull, such as a signature, belongs to that other pull.
 func (p *Pulls) addManifest(key clientImage, c *current, o *outcome.Outcome) *current {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -199,8 +200,9 @@ func (p *Pulls) allCurrent() (all []*current) {
 	return all
 }
 
-// Last returns what happened within d before now. It counts pulls that the Totals lack, because they
-// have just failed or a crash came between. The Totals count those that were too many for the history.
+// Last returns what happened within d before now. It takes the higher count of the history and the
+// Totals. The Totals lack pulls that have just failed or were followed by a crash, and the history
+// lacks pulls if there were too many.
 func (p *Pulls) Last(d time.Duration, now time.Time) Total {
 	var n Total
 	for _, s := range p.Since(now.Add(-d)) {

@@ -12,14 +12,14 @@ import (
 // savedPulls is what Text and Changes have returned so far. Pulls.mu guards it.
 type savedPulls struct {
 	ended   int              // how many pulls at the end of Pulls.past have ended since
-	current map[int64]string // the last line of each pull that had not ended
+	current map[int64]string // the last record of each pull that had not ended
 }
 
 // Text returns the pulls for Restore, a JSON object in each line.
 func (p *Pulls) Text() []byte { return p.lines(true) }
 
-// Changes returns the lines to append to what Text and Changes have returned so far. There are some
-// only if a pull has begun or ended.
+// Changes returns the records to append to what Text and Changes have returned so far. There are
+// some only if a pull has begun or ended.
 func (p *Pulls) Changes() []byte { return p.lines(false) }
 
 func (p *Pulls) lines(all bool) (text []byte) {
@@ -62,8 +62,8 @@ func (p *Pull) line() string {
 	return string(text) + "\n"
 }
 
-// Restore adds the pulls of earlier runs. It skips lines that are not valid. If several are about one
-// pull, the last one counts. One without an image drops the pull.
+// Restore adds the pulls of earlier runs. It skips records that are not valid. If several records
+// are about one pull, the last one counts. A record without an image deletes the pull.
 func (p *Pulls) Restore(text []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

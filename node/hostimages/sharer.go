@@ -34,7 +34,7 @@ type Config struct {
 	Listed func(registry string) bool
 	// Has reports whether the store has a complete blob of that name.
 	Has func(name digest.Digest) bool
-	// Adopt has the node serve a file under a name. It returns the errors of store.Adopt.
+	// Adopt makes the node serve a file under a name. It returns the errors of store.Adopt.
 	Adopt func(ctx context.Context, name digest.Digest) error
 	// Busy reports whether pulls are under way.
 	Busy func() bool
@@ -64,8 +64,8 @@ func New(cfg Config) *Sharer {
 	return s
 }
 
-// Allows reports whether containerd's file of d may be served to a client that ref has let in. Without
-// an authorization that makes the blob public.
+// Allows reports whether containerd's file of d may be served to a client that has access to the
+// repository ref. If authorization is empty, a true result makes the blob public.
 func (s *Sharer) Allows(ref oci.Ref, d digest.Digest, manifest bool, authorization string) bool {
 	if name, _ := s.content.find(d); name == "" {
 		return false
@@ -120,9 +120,9 @@ func (s *Sharer) shareAll(ctx context.Context, blobs []blob) {
 	s.done, s.retries = done, retries
 }
 
-// name returns the name under which a blob may be shared, or "" if there is none. public has the
-// repositories that have answered, and gets this one's answer. No blob becomes public unless the registry
-// says so of that very blob.
+// name returns the name under which a blob may be shared, or "" if there is none. public says for
+// each repository that has answered whether it is public, and name adds this blob's repository. A
+// blob becomes public only if the registry says so about that very blob.
 func (s *Sharer) name(ctx context.Context, b blob, public map[oci.Ref]bool) (digest.Digest, error) {
 	private, _ := store.Scoped(b.ref.Registry, b.digest)
 	switch isPublic, answered := public[b.ref]; {
@@ -147,8 +147,8 @@ func (s *Sharer) name(ctx context.Context, b blob, public map[oci.Ref]bool) (dig
 	}
 }
 
-// adopt has the store hash a blob, and reports false if that has to be tried again. It lets pulls go
-// first, and leaves the disk to others for half of the time.
+// adopt makes the store hash a blob, and returns false if that has to be tried again. It lets
+// pulls go first, and leaves the disk to others for half of the time.
 func (s *Sharer) adopt(ctx context.Context, name digest.Digest) bool {
 	for start := time.Now(); s.cfg.Busy() && time.Since(start) < maxYield; {
 		if !sleep.For(ctx, time.Second) {

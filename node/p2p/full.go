@@ -14,15 +14,16 @@ import (
 	"github.com/meshd-project/meshd/internal/lrucache"
 )
 
-// A node that has reached its limit of connections accepts a new one and closes it at once. Callers must
-// not take such a node for dead, so the dial fails with network.ErrResourceLimitExceeded. A node with
-// another mesh key closes connections in the same way, and so does a proxy in front of a dead node. So
-// callers must not wait for a full node without a limit.
+// A node that has reached its limit of connections accepts a new one and closes it at once.
+// Callers must not take such a node for dead, so the dial fails with
+// network.ErrResourceLimitExceeded. But a node with another mesh key closes connections in the
+// same way, and so does a proxy in front of a dead node. So callers must limit how long they wait
+// for a full node.
 
 // errFull is added to the error of a dial if the peer has closed the connection before it sent a byte.
 var errFull = fmt.Errorf("or the peer has too many connections: %w", network.ErrResourceLimitExceeded)
 
-// isClosedByPeer reports whether a handshake has failed for another reason than that this node gave it up.
+// isClosedByPeer reports whether a handshake has failed without this node giving it up.
 func isClosedByPeer(ctx context.Context, err error) bool {
 	return ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, net.ErrClosed)
 }

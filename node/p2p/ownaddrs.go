@@ -17,8 +17,8 @@ import (
 	"github.com/meshd-project/meshd/internal/sockets"
 )
 
-// interfacePoll is the time between two looks at the addresses of this host. libp2p looks only
-// once a minute.
+// interfacePoll is the time between two checks of this host's addresses. libp2p checks only once a
+// minute.
 const interfacePoll = time.Second
 
 // ParseAdvertised parses the address that a node tells others: IP or IP:PORT. Without a port, the
@@ -117,7 +117,7 @@ func PortFor(ip netip.Addr, addrs []multiaddr.Multiaddr) (port uint16) {
 	return port
 }
 
-// SetReach takes what members have found out: at which addresses outside of this host they reach
+// SetReach records what members have found out: at which addresses outside of this host they reach
 // it, and whether they cannot dial it.
 func (o *OwnAddrs) SetReach(outside []netip.Addr, unreachable bool) {
 	o.mu.Lock()
@@ -190,8 +190,8 @@ func (o *OwnAddrs) readInterfaces() (before []multiaddr.Multiaddr) {
 	return before
 }
 
-// giveUpLost notes which of the told addresses the host has lost, and closes the connections of
-// all lost ones. before has the addresses that the host had.
+// giveUpLost records which of the advertised addresses (told) the host has lost, and closes the
+// connections of all lost addresses. before has the addresses that the host had.
 func (o *OwnAddrs) giveUpLost(n network.Network, before, told []multiaddr.Multiaddr) {
 	isLost := func(a multiaddr.Multiaddr) bool { return hasIP(before, IPOf(a)) && !o.IsLocal(IPOf(a)) }
 	for _, a := range told {

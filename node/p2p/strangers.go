@@ -12,8 +12,8 @@ import (
 const (
 	maxStrangers = 64
 	strangerAge  = time.Minute // longer than a lonely node waits between two tries
-	// strangerTries is how often somebody has to come before it counts. A node does that within
-	// seconds, a port scan does not.
+	// strangerTries is how often a host has to connect with another key before it counts. A node
+	// does that within seconds, but a port scan does not.
 	strangerTries = 3
 )
 
@@ -56,7 +56,7 @@ func (s *strangers) admit(from net.Addr) {
 	delete(s.seen, tcp.AddrPort().Addr().Unmap())
 }
 
-// clear forgets all: they had another key than this node's last one.
+// clear forgets all strangers, because they were judged by this node's previous key.
 func (s *strangers) clear() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

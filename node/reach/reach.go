@@ -64,8 +64,8 @@ type Answer struct {
 	Data      bool     `json:"data"`
 	Strangers []string `json:"strangers,omitempty"`
 
-	// From is the address from which the other node sees this one come. It has tried the ports
-	// there too. Older releases leave out these fields.
+	// From is the address from which the other node sees this node connect. The other node has
+	// tested the ports at that address too. Older releases leave out these fields.
 	From          netip.Addr `json:"from,omitzero"`
 	ControlAtFrom bool       `json:"control_at_from,omitempty"`
 	DataAtFrom    bool       `json:"data_at_from,omitempty"`

@@ -169,8 +169,8 @@ func (w *Watch) ask(ctx context.Context, id peer.ID) result {
 	return result{a, conn, time.Now().Add(time.Duration((0.75 + 0.5*rand.Float64()) * float64(life)))}
 }
 
-// isUsable reports whether an answer counts. Older releases do not tell a busy node from a closed
-// port.
+// isUsable reports whether an answer counts. Older releases cannot distinguish a busy node from a
+// closed port.
 func (a Answer) isUsable() bool { return a.From.IsValid() && !a.Unsure }
 
 // conclude applies what follows from the results.
@@ -197,11 +197,13 @@ func (w *Watch) conclude() {
 	w.cfg.Changed()
 }
 
-// judge returns what follows from answers. before has the outside addresses that the node tells so
-// far. If fixed is true, it tells only the address that the operator has set.
+// judge returns what follows from answers. before has the outside addresses that the node
+// advertises so far. If fixed is true, the node advertises only the address that the operator has
+// set.
 //
-// The node is unreachable if a NAT keeps one member out, or something else most of them. A single
-// member may be the one whose firewall lets nothing out.
+// The node is unreachable if a NAT blocks one member, or if something else blocks most of them.
+// Without a NAT, one member is not enough, because its own firewall may block outgoing
+// connections.
 func judge(answers []Answer, before []netip.Addr, isLocal func(netip.Addr) bool, fixed bool) (v verdict) {
 	closed := 0
 	for _, a := range answers {

@@ -74,8 +74,8 @@ func readSaved(path string) (string, error) {
 // change it.
 func (z Zone) IsInferred() bool { return z.Source == Inferred || z.Source == None }
 
-// Doubt explains why round-trip times contradict a zone that the operator gave. It returns "" if
-// they do not, and for an inferred zone, which the node corrects by itself.
+// Doubt returns a warning if round-trip times contradict a zone that the operator gave. It returns
+// "" if they do not, and for an inferred zone, which the node corrects by itself.
 func (z Zone) Doubt(zones []topology.Zone) string {
 	mine, other, suspect := topology.CheckZone(z.Name, zones)
 	if z.IsInferred() || !suspect {

@@ -6,8 +6,8 @@
 // only when it is whole on the host. So no host ever waits for a seed that only copies, and lazy
 // pulls stay lazy.
 //
-// All layers of a repository go to the same seed. Manifests go to all seeds of the zone, since each
-// of them has the layers that seeds read themselves.
+// All layers of a repository go to the same seed. Manifests go to all seeds of the zone, because
+// every seed has the layers that seeds read from the registry themselves.
 //
 // The seed itself reads the attestations of copied images from the registry ([Attestations]), if
 // some host has announced that it needs them ([AnnounceDemand]).

@@ -28,8 +28,8 @@ const (
 	repeatTime = time.Minute
 	// maxQueued is how many blobs may wait for one seed, and how many offers are remembered.
 	maxQueued = 4096
-	// retryTime is how long a host waits before it repeats offers that no seed has taken. It gives a blob
-	// up when seeds have declined it maxDeclines times.
+	// retryTime is how long a host waits before it repeats offers that no seed has taken. The host
+	// gives up on a blob when seeds have declined it maxDeclines times.
 	retryTime   = 10 * time.Second
 	maxDeclines = 3
 )

@@ -18,9 +18,9 @@ const (
 	unsteadyTime = 10 * time.Minute // for which a file counts as unsteady
 )
 
-// observations finds out for which files the validators of a server mean nothing: each of several
-// machines behind one name may have its own ETag for the same file, or the file changes all the
-// time. It is safe for concurrent use.
+// observations finds the files whose validators cannot be trusted. Several machines behind one
+// name may each have their own ETag for the same file, or the file may change all the time. It is
+// safe for concurrent use.
 type observations struct {
 	mu    sync.Mutex
 	files *lru.Cache[[sha256.Size]byte, observation]

@@ -15,9 +15,9 @@ import (
 // maxExchanges is how often Confirm asks for a wish. The owner of a job may be busy with others.
 const maxExchanges = 5
 
-// Confirm returns nil if this node keeps an image by its own means, and else the reason. version is
-// that of the wish, which the node from knows. A new wish causes a check anyway, so Confirm costs
-// no request to the registry unless that check has failed.
+// Confirm returns nil if this node can keep an image without help, and otherwise the reason.
+// version is the version of the wish, which the node from has. A new wish causes a check anyway,
+// so Confirm costs no request to the registry unless that check has failed.
 func (k *Keeper) Confirm(ctx context.Context, from peer.ID, image string, version int64) error {
 	if err := k.awaitWish(ctx, from, image, version); err != nil {
 		return err
@@ -116,7 +116,8 @@ func (k *Keeper) cachedBlobs() map[string][]preheat.Want {
 	return blobs
 }
 
-// checkRoom returns an error if kept images evict each other, which no check of one image shows.
+// checkRoom returns an error if the kept images evict each other. The check of a single image
+// cannot show that.
 func (k *Keeper) checkRoom(ctx context.Context, blobs map[string][]preheat.Want) error {
 	var all []preheat.Want
 	for _, b := range blobs {

@@ -1,22 +1,24 @@
-// Package keep has the hosts of a mesh keep images ready: those of today, and those that join later.
+// Package keep makes the hosts of a mesh keep images ready, both the current hosts and those that
+// join later.
 //
 // # Wishes
 //
-// A Wish names an image, and the hosts that are to have it. `meshd preheat IMAGE --keep` makes one,
-// `meshd preheat unkeep IMAGE` ends it, and the configuration of a node can have some for this node.
-// There is no server for them. Each node has all wishes in a file of its own, and nodes send each
-// other their lists (spread.go): when they connect, when something has changed, and from time to
-// time. So wishes survive as long as one node does.
+// A Wish names an image, and the hosts that should have it. `meshd preheat IMAGE --keep` makes a
+// wish, and `meshd preheat unkeep IMAGE` ends it. A node's configuration can have wishes for that
+// node. There is no server for wishes. Each node has all of them in a file of its own, and nodes
+// send each other their lists (spread.go): when they connect, when something has changed, and from
+// time to time. So wishes survive as long as one node does.
 //
-// An image has one wish for each scope. Of two wishes for the same image and scope the one with the
-// higher version counts, wherever they meet (set.go). An ended wish stays in the list as such, so
-// that an old copy cannot bring it back. When it is dropped, the horizon of the list does that job.
+// An image has one wish for each scope. Of two wishes for the same image and scope, the one with
+// the higher version counts (set.go). An ended wish stays in the list, marked as ended, so that an
+// old copy cannot bring it back. Once it is dropped from the list, the list's horizon prevents
+// that.
 //
 // # How a node fulfils them
 //
-// The oldest first, so that all nodes fetch the same image at the same time (work.go). The next
-// image of a registry begins when the one before is done or has taken ten seconds, up to four at
-// once. Images of other registries do not wait for them. For each image:
+// A node works on the oldest wish first, so that all nodes fetch the same image at the same time
+// (work.go). The next image of a registry begins when the one before is done or has taken ten
+// seconds, up to four at once. Images of other registries do not wait for them. For each image:
 //
 //	Images.Digest      what does the name stand for now?
 //	Images.Has         is that here already?
@@ -24,17 +26,17 @@
 //	Images.FetchHere   fetch it, and have the runtime unpack it, as a preheat job does
 //
 // Each wish is checked again every few minutes, so a tag that moves is followed. The runtime is
-// asked more often, so that an image that was removed comes back soon (hold.go). What a node could
-// not do is in Reports, and tried again.
+// asked more often, so that an image that was removed comes back soon (hold.go). A failure appears
+// in Reports, and the node tries again.
 //
-// Nobody waits for Reports: they may be older than the last push. `meshd preheat --keep --wait`
-// waits for a job of package preheat. That job ends with Keeper.Confirm on each node, which waits
-// for the node's own check of the wish (confirm.go). `meshd doctor` shows the checks that have
-// failed (problems.go).
+// Commands do not wait for Reports, because those may be older than the last push. `meshd preheat
+// --keep --wait` waits for a job of package preheat. That job ends with Keeper.Confirm on each
+// node, which waits for the node's own check of the wish (confirm.go). `meshd doctor` shows the
+// checks that have failed (problems.go).
 //
-// A node that has crashed three times in a row while it worked on a wish gives it up (package
-// internal/crashes): until the wish is made again or, if it is from the configuration, until a
-// clean restart.
+// A node that has crashed three times in a row while it worked on a wish gives the wish up
+// (package internal/crashes). It tries again when the wish is made again or, if the wish is from
+// the configuration, after a clean restart.
 //
 // # Protocols between nodes
 //

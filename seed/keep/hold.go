@@ -41,7 +41,8 @@ func (k *Keeper) hold(ctx context.Context) {
 	}
 }
 
-// unpacked returns the images that the runtime is to have, with the digests that were ready last.
+// unpacked returns the images that the runtime should have, each with the digest that was last
+// ready.
 func (k *Keeper) unpacked() map[preheat.Image]digest.Digest {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -54,8 +55,8 @@ func (k *Keeper) unpacked() map[preheat.Image]digest.Digest {
 	return images
 }
 
-// recheck takes the runtime's answer about images. Those that are gone, or all if it has failed, do
-// not count as ready until they have been checked again.
+// recheck handles the runtime's answer about images. The images that are gone, or all images if
+// err is not nil, do not count as ready until they have been checked again.
 func (k *Keeper) recheck(images map[preheat.Image]digest.Digest, gone []preheat.Image, err error) {
 	if err != nil {
 		for i := range images {
@@ -67,7 +68,7 @@ func (k *Keeper) recheck(images map[preheat.Image]digest.Digest, gone []preheat.
 	for _, i := range gone {
 		if t := k.tasks[i.String()]; t != nil && t.report.State == Ready && t.report.Digest == images[i] {
 			t.report.State, t.report.Reason, t.due = Waiting, "", time.Time{}
-			if err != nil { // a check may work where Hold does not, and must not follow at once
+			if err != nil { // wait, or a check that succeeds while Hold fails would loop
 				t.due = time.Now().Add(firstRetry)
 			}
 			signal(k.woken)

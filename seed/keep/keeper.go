@@ -59,10 +59,12 @@ type Keeper struct {
 	own     []Wish
 	crashes *crashes.Counter // by Wish.name
 	running *share.Slots     // the tasks that this node works on, by registry
-	turns   *share.Slots     // the nodes of the zone at work, by registry and image, if this node counts
-	changed chan struct{}    // capacity 1: the peers have to hear of new wishes
-	woken   chan struct{}    // capacity 1: there may be something to do
-	held    chan struct{}    // capacity 1: the runtime has to hear which images are kept
+	// turns counts the nodes of the zone that are fetching, by registry and image. It is used only
+	// if this node is the zone's counter.
+	turns   *share.Slots
+	changed chan struct{} // capacity 1: the peers have to hear of new wishes
+	woken   chan struct{} // capacity 1: there may be something to do
+	held    chan struct{} // capacity 1: the runtime has to hear which images are kept
 
 	mu    sync.Mutex // guards the fields below
 	set   set

@@ -32,7 +32,7 @@ type Wish struct {
 	Ended   bool  `json:"ended,omitempty"`
 }
 
-// key is what a wish shares with those that it replaces. An ended wish without a scope is for all
+// key identifies the wishes that replace each other. An ended wish without a scope is for all
 // scopes of its image.
 type key struct {
 	image string
@@ -72,7 +72,7 @@ func (w Wish) request() (preheat.Request, error) {
 	return r, r.Validate()
 }
 
-// replaces reports whether w counts, and not o, which has the same key.
+// replaces reports whether w takes precedence over o, which has the same key.
 func (w Wish) replaces(o Wish) bool {
 	if w.Version != o.Version {
 		return w.Version > o.Version
@@ -89,8 +89,8 @@ func (w Wish) replaces(o Wish) bool {
 // whatever order, have equal ones.
 type set struct {
 	wishes map[key]Wish
-	// horizon is the highest version of an ended wish that the set has dropped for lack of room. If
-	// the set lacks a wish that is not newer than that, the wish has ended.
+	// horizon is the highest version of an ended wish that the set has dropped for lack of room. A
+	// wish that the set lacks, and that is not newer than the horizon, counts as ended.
 	horizon int64
 }
 
@@ -122,8 +122,8 @@ func (s *set) add(w Wish) {
 	}
 }
 
-// trim drops the wishes that have ended with all others of their image, and the oldest if there
-// are too many.
+// trim drops the wishes that were ended together with all other wishes for their image. If there
+// are still too many, it drops the oldest.
 func (s *set) trim() {
 	maps.DeleteFunc(s.wishes, func(k key, w Wish) bool {
 		return k.scope != "" && w.Version <= s.wishes[key{image: k.image}].Version
@@ -144,7 +144,8 @@ func (s *set) trim() {
 	}
 }
 
-// nextVersion returns the version for a new wish, which counts even if this node's clock is behind.
+// nextVersion returns the version for a new wish. It is high enough to take precedence even if
+// this node's clock is behind.
 func (s set) nextVersion(image string) int64 {
 	now := time.Now().UnixMilli()
 	version := max(now, s.horizon+1)

@@ -31,8 +31,8 @@ const (
 	maxCounters    = 8               // nodes to ask before beginning without an answer
 	maxTurnStreams = 1024            // a whole zone may ask at the same time
 
-	// Each question needs a connection to the node that counts. So for each member of the zone beyond
-	// promptZone, a node waits up to spreadPerMember before it asks.
+	// Each request for a turn needs a connection to the counter. So before it asks, a node waits
+	// up to spreadPerMember for each member of the zone beyond promptZone.
 	promptZone      = 200
 	spreadPerMember = 25 * time.Millisecond
 )
@@ -82,11 +82,12 @@ func (k *Keeper) Turn(ctx context.Context, image string) (end func()) {
 	}
 }
 
-// takeTurn waits until few enough nodes of this zone are at work, or ctx ends. The caller has to
+// takeTurn waits until few enough nodes of this zone are fetching, or ctx ends. The caller has to
 // call end when its own work has ended.
 //
-// One node of the zone counts. All agree which one, because it comes first in an order that depends on
-// the peer ids alone. If it does not answer, the next one counts, and if none does, nobody waits.
+// One node of the zone, the counter, hands out the turns. All nodes choose the same counter,
+// because it comes first in an order that depends on the peer ids alone. If it does not answer,
+// the next node is asked. If none answers, nobody waits.
 func (k *Keeper) takeTurn(ctx context.Context, about subject) (end func()) {
 	for {
 		end, err := k.askForTurn(ctx, about)
@@ -119,7 +120,8 @@ func (k *Keeper) askForTurn(ctx context.Context, about subject) (end func(), err
 	return func() {}, nil
 }
 
-// counters returns the nodes of this zone that may count, in the order in which they do.
+// counters returns the nodes of this zone that may be the counter, in the order in which they are
+// asked.
 func (k *Keeper) counters() (first []preheat.Member, zoneSize int) {
 	nodes := []preheat.Member{k.cfg.Self}
 	for _, m := range k.cfg.Members() {

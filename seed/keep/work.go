@@ -132,7 +132,8 @@ func (k *Keeper) assign() {
 	signal(k.held)
 }
 
-// and returns a wish that asks for all that w and an older wish for the same image do.
+// and combines w with an older wish for the same image. The result asks for everything that either
+// does.
 func (w Wish) and(older Wish) Wish {
 	w.Unpack = w.Unpack || older.Unpack
 	if len(w.Platforms) == 0 && len(older.Platforms) == 0 {
@@ -327,8 +328,8 @@ func (k *Keeper) clearFindError(t *task) {
 	}
 }
 
-// find returns the digest of an image, and whether that is here. Another node's answer about the
-// tag may be old, so it only serves to confirm the last check.
+// find returns the digest of an image, and whether this node has it. Another node's answer about
+// the tag may be old, so find uses it only to confirm the last check.
 func (k *Keeper) find(ctx context.Context, r preheat.Request, last Report) result {
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
@@ -356,7 +357,7 @@ func (k *Keeper) findDigest(ctx context.Context, r preheat.Request, d digest.Dig
 	return result{digest: d, blobs: blobs, missing: err == nil && !here, err: err}
 }
 
-// fetch brings the image of a task here, when it is this node's turn.
+// fetch fetches the image of a task to this node, when it is this node's turn.
 func (k *Keeper) fetch(ctx context.Context, t *task, d digest.Digest) (note string, err error) {
 	k.setState(t, Waiting)
 	defer k.Turn(ctx, t.wish.Image)()

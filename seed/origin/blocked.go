@@ -47,10 +47,10 @@ func (c *Client) NeedsProxy(ctx context.Context, registry string) bool {
 	return ctx.Err() == nil && dials.giveUp(host)
 }
 
-// BlockedFor returns how long this node has tried in vain to connect to a registry to which it has
-// never had a connection. That suggests a firewall rather than an outage. The result is 0 if a
-// request has another way: a mirror, a second address or a seed. The wait for a name server counts
-// only after the look-up has failed.
+// BlockedFor returns how long this node has failed to connect to a registry to which it has never
+// had a connection. That suggests a firewall rather than an outage. The result is 0 if a request
+// has an alternative: a mirror, a second address or a seed. The wait for a name server counts only
+// after the look-up has failed.
 func (c *Client) BlockedFor(registry string) time.Duration {
 	ep, err := c.endpoint(registry)
 	if err != nil {

@@ -1,17 +1,17 @@
 // Package storage copies the blobs that a seed has completed to a bucket. Seeds read blobs that
 // are not on their disks from there, before they ask a registry.
 //
-// Bucket is a store.Keeper in an object store (S3, GCS, Azure or a directory, by gocloud.dev/blob)
-// with this layout:
+// Bucket implements store.Keeper, the interface for remote storage of blobs, with an object store
+// (S3, GCS, Azure or a directory, by gocloud.dev/blob). It has this layout:
 //
 //	blobs/ALG/HEX         the content of a blob
 //	blobs/ALG/HEX.meta    its store.Outline, written last: without it the blob does not exist
 //	claims/ALG/HEX        a seed is writing the blob; other seeds may take over after claimTTL
 //
-// Tier connects a Keeper with the store of a seed. It writes completed blobs to the bucket
-// (writethrough.go), and reads from the bucket before it asks a registry (readthrough.go). The
-// local disk serves as the cache in front. Several seeds may share a bucket, and a blob is written
-// once.
+// Tier connects a bucket (any store.Keeper) with the store of a seed. It writes completed blobs to
+// the bucket (writethrough.go), and reads from the bucket before it asks a registry
+// (readthrough.go). The local disk serves as the cache in front. Several seeds may share a bucket,
+// and a blob is written once.
 //
 // # Trust
 //

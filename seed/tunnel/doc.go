@@ -1,4 +1,4 @@
-// Package tunnel carries the connections of hosts without a way out through a seed.
+// Package tunnel carries the connections of hosts without egress through a seed.
 //
 // The package only moves bytes. Package origin decides when a host uses a tunnel (origin.Tunnel) and
 // where a seed connects to (origin.Exit). TLS runs from the host to the registry, so the seed sees no

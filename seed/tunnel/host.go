@@ -13,7 +13,7 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// Dial has a seed connect to a target. ctx bounds this call only.
+// Dial asks a seed to connect to a target. ctx bounds this call only.
 func Dial(ctx context.Context, h host.Host, seed peer.ID, to origin.Target) (origin.Carried, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()

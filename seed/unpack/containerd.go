@@ -127,10 +127,11 @@ func (c *criClient) pin(ctx context.Context, names []string) error {
 	return err
 }
 
-// trace adds what containerd's records tell about who has pulled the images. It has one record for
-// each name. A pull by a tag makes that of the ID, and then that of the digest. A pull by the
-// digest makes the digest's record first, or updates it. containerd 1.6 also updates it when the
-// tag is pulled again, which therefore counts as a pull by the digest.
+// trace adds what containerd's records tell about who has pulled the images. containerd has one
+// record for each name. A pull by a tag creates the record of the ID, and then that of the digest.
+// A pull by the digest creates the digest's record first, or updates it. containerd 1.6 also
+// updates that record when the tag is pulled again, which therefore counts as a pull by the
+// digest.
 func (c *criClient) trace(ctx context.Context, list []stored) error {
 	all, err := images.NewImagesClient(c.conn).List(inKubernetes(ctx), &images.ListImagesRequest{})
 	if status.Code(err) == codes.Unimplemented {

@@ -1,9 +1,9 @@
 // Package unpack brings images from this node's cache into the container runtime of this host, so
 // that they are unpacked before a container needs them.
 //
-// New takes the socket of the runtime, which the operator has to allow. Whoever answers there as
-// dockerd does, such as podman's service, is asked by that API, and all others by Kubernetes'
-// container runtime interface, CRI.
+// New takes the socket of the runtime, which the operator has to allow. A runtime that responds
+// there as dockerd does, such as podman's service, is used through docker's API. All others are
+// used through Kubernetes' container runtime interface, CRI.
 //
 // # One image
 //
@@ -18,9 +18,10 @@
 //
 // # What meshd removes
 //
-// meshd removes an image only if its own pull by a tag has brought it, its own pulls have taken all
-// its tags, and nobody has claimed it since. It records the names of such an image, so other tags
-// and a tag that somebody else has moved show in every runtime. The rest differs:
+// meshd removes an image only if three things hold: meshd's own pull by a tag has brought it,
+// meshd's later pulls have moved all its tags to other images, and nobody has claimed it since.
+// meshd records the names of such an image, so it notices in every runtime if somebody adds or
+// moves a tag. How it notices other claims depends on the runtime:
 //
 //	            pulled by its digest            removed and pulled again
 //	dockerd     an event                        an event; if events were missed, all images stay

@@ -141,7 +141,8 @@ func (d *dockerClient) isUsed(ctx context.Context, s stored) (bool, error) {
 	return slices.Contains(containers, container{s.id}), err
 }
 
-// remove takes the digests first: by its ID, dockerd removes no image of several repositories.
+// remove removes an image. It removes the names with a digest first, because dockerd refuses to
+// remove an image by its ID while it is in several repositories.
 func (d *dockerClient) remove(ctx context.Context, s stored) error {
 	for _, name := range append(slices.Clone(s.digests), s.id) {
 		if err := d.removeName(ctx, name); err != nil {
@@ -194,7 +195,7 @@ func (d *dockerClient) pull(ctx context.Context, i Image, mirror string) (note s
 	return "", err
 }
 
-// mayHave reports false if the runtime says that it has no image with a name or ID.
+// mayHave returns false only if the runtime says that it has no image with this name or ID.
 func (d *dockerClient) mayHave(ctx context.Context, name string) bool {
 	s, err := d.inspect(ctx, name)
 	return err != nil || s.id != ""

@@ -35,7 +35,8 @@ func (e dockerEvent) claimed() string {
 }
 
 // claims reads dockerd's events, because a pull by digest leaves no trace on an image that dockerd
-// has. The cursor is the time of the last event. If dockerd still has that, it has all later ones.
+// has. The cursor is the time of the last event that was read. If dockerd still has that event, it
+// has all later ones.
 func (d *dockerClient) claims(ctx context.Context, cursor int64) (claims, error) {
 	if d.podman {
 		return claims{}, nil

@@ -16,10 +16,10 @@ import (
 // maxOwn is how many images are remembered. Older ones are left to the runtime.
 const maxOwn = 1024
 
-// ownImages knows the images that meshd may remove, and removes them once meshd has moved their
+// ownImages tracks the images that meshd may remove, and removes them once meshd has moved their
 // tags and no container uses them. An image is meshd's own if meshd's pull by a tag has brought it
-// into the runtime. It stops being so for good when anybody else changes or claims it, or when
-// meshd cannot tell.
+// into the runtime. It permanently stops being meshd's own when anybody else changes or claims it,
+// or when meshd cannot tell whether that has happened.
 type ownImages struct {
 	path string
 
@@ -49,7 +49,7 @@ func (i ownImage) equal(o ownImage) bool {
 	return i.ID == o.ID && i.Birth == o.Birth && slices.Equal(i.Tags, o.Tags) && slices.Equal(i.Digests, o.Digests)
 }
 
-// isCalled reports whether a name stands for this image wherever tags move: it has one of the
+// isCalled reports whether a name refers to this image regardless of tags: it has one of the
 // image's digests, or is the beginning of its ID.
 func (i ownImage) isCalled(name string) bool {
 	if _, d, ok := strings.Cut(name, "@"); ok {
@@ -261,7 +261,7 @@ func (o *ownImages) forget(name string) {
 	}
 }
 
-// claim is forget for callers that do not hold the turn.
+// claim waits for the turn, then calls forget.
 func (o *ownImages) claim(ctx context.Context, name string) error {
 	return o.change(ctx, func(context.Context) error {
 		o.forget(name)

@@ -25,7 +25,7 @@ const (
 	plentyBytes = 2 << 30
 
 	watchInterval = 100 * time.Millisecond // between two looks at the disk during a pull
-	overflowPause = time.Hour              // until an image that filled the disk gets the same room again
+	overflowPause = time.Hour              // how long an image that filled the disk needs more room than it had
 )
 
 // disk is the state of a file system, in bytes.
@@ -143,8 +143,8 @@ func (r *room) need(ctx context.Context, dir string, i Image) (int64, error) {
 // spare returns how many bytes of a disk pulls may take.
 func (r *room) spare(d disk) int64 { return d.free - r.cfg.MinFree(d.total) }
 
-// promise sets room aside for a pull, and returns how much the disk has to spare. If only the
-// promises to other pulls are in the way, it waits for those.
+// promise reserves room for a pull, and returns how much the disk has to spare. If the room is
+// lacking only because of the reservations of other pulls, it waits for those pulls.
 func (r *room) promise(ctx context.Context, dir string, need int64) (spare int64, err error) {
 	for {
 		d, err := r.look(dir, need)

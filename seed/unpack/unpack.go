@@ -137,7 +137,8 @@ type stored struct {
 	diffIDs []digest.Digest
 	pinned  bool
 	// birth changes if the image is removed and pulled again. With dockerd it is constant, because
-	// the events report that. It is "" if the runtime does not tell who has pulled the image.
+	// dockerd's events report that instead. It is "" if the runtime does not tell who has pulled
+	// the image.
 	birth string
 }
 
@@ -171,8 +172,8 @@ func (r *Runtime) Has(ctx context.Context, name string, d digest.Digest) (has bo
 	return has, err
 }
 
-// Unpack returns nil once the name of an image stands for its digest in the runtime. note is ""
-// unless the runtime may have read layers from the registry, which it then explains.
+// Unpack returns nil once the runtime has the image under its name, with its digest. note is ""
+// unless the runtime may have read layers from the registry. Then note explains why.
 func (r *Runtime) Unpack(ctx context.Context, i Image) (note string, err error) {
 	release, err := r.pulls.Wait(ctx, i.Digest.String())
 	if err != nil {
@@ -245,8 +246,8 @@ func (r *Runtime) sharedLayers(ctx context.Context, c client, images []stored, l
 }
 
 // Hold looks after the images that this host keeps, given as the digest of each name. It returns
-// the names that do not stand for their digest. It pins these images and no others of meshd's,
-// and removes replaced versions that containers have stopped using.
+// the names that do not point to their digest. It pins these images, unpins meshd's other images,
+// and removes replaced versions that containers no longer use.
 func (r *Runtime) Hold(ctx context.Context, images map[string]digest.Digest) (gone []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
