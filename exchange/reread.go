@@ -69,7 +69,7 @@ func (r *Reader) watchForRetry() {
 // logDelivered notes that the reader delivers its next n bytes from the pull's pieces.
 func (r *Reader) logDelivered(n int64) {
 	switch {
-	case n == 0 || r.log == nil || r.keeper.refusal() != nil:
+	case n == 0 || r.log == nil || r.pieceStore.refusal() != nil:
 	case r.pull.offers.haveVerifiedCopy(): // compare.go checks the pieces at no cost to the origin
 		r.log.noteConfirmed(byteRun{r.off, r.off + n})
 	default:

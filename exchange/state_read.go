@@ -57,7 +57,7 @@ func (s *blobState) updateReader(r *Reader) (changed, block <-chan struct{}, hel
 	if held = s.awaitsVerification(r); held > 0 {
 		return s.changed, nil, held, nil
 	}
-	r.keeper, r.pieceSize, r.losses = s.pieceStore, s.pieces.layout.PieceSize, s.disk.losses
+	r.pieceStore, r.pieceSize, r.losses = s.pieceStore, s.pieces.layout.PieceSize, s.disk.losses
 	r.ready, r.arriving = s.pieceStore.readable(r.off, r.end, r.part)
 	r.ready = s.beforeStale(r, r.ready)
 	if s.addToReceipt(&r.receipt, r.start, r.ready); r.ready > r.off {

@@ -41,7 +41,7 @@ func isSoname(path string) bool {
 	return filepath.Ext(path[:len(path)-len(filepath.Ext(path))]) == ".so"
 }
 
-// TestTenHosts measures the table in docs/lazy.md. Ten hosts start Python one after the other.
+// TestTenHosts measures the table in docs/dev/ranges-and-files.md. Ten hosts start Python one after the other.
 func TestTenHosts(t *testing.T) {
 	if os.Getenv(tableEnv) == "" {
 		t.Skip("a measurement: set " + tableEnv)

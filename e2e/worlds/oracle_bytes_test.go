@@ -103,7 +103,7 @@ func (o *oracle) checkDirectBytes(r record, bad int) {
 		for i, p := range o.steps[o.now].pulls {
 			tries := 1 + len(r.results[i].failures) // checkPulls judges their number
 			if o.steps[o.now].fillsDiskOf(p.host) {
-				tries++ // the node may evict what it has just fetched (docs/disk.md)
+				tries++ // the node may evict what it has just fetched (docs/dev/disk.md)
 			}
 			cost := o.cost(p, layer) * int64(tries*len(o.targets(p)))
 			direct += cost
@@ -175,8 +175,8 @@ func (o *oracle) checkOneCopy(r record) {
 }
 
 // mayBePassedOn reports whether the manual lets a pull get its bytes straight from the source,
-// although the mesh has room for them: while its disk fills up (docs/disk.md), and for some ranges
-// of signed links (docs/files.md).
+// although the mesh has room for them: while its disk fills up (docs/dev/disk.md), and for some ranges
+// of signed links (docs/dev/ranges-and-files.md).
 func (o *oracle) mayBePassedOn(step int, p pull) bool {
 	if o.steps[step].fillsDiskOf(p.host) {
 		return true

@@ -5,7 +5,7 @@ package worlds
 import "slices"
 
 // checkCache: a cache stays within its size. It deletes a layer that was pulled or preheated only
-// when it needs the room for other such layers, and the least recently used first (docs/disk.md).
+// when it needs the room for other such layers, and the least recently used first (docs/dev/disk.md).
 func (o *oracle) checkCache(host int, r record) {
 	size := o.hosts[host].cache
 	if used := r.after[host].Store.Bytes; size > 0 && used > size {

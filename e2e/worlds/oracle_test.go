@@ -116,7 +116,7 @@ func (o *oracle) checkPulls(r record, bad int) {
 	lost := 0
 	for i, p := range o.steps[o.now].pulls {
 		got, allowed := r.results[i], bad
-		if !p.client.readsWhole() || o.resumesEarlierPull(p) { // the exceptions in docs/promises.md
+		if !p.client.readsWhole() || o.resumesEarlierPull(p) { // the exceptions in docs/known-issues.md
 			allowed += o.unnoticed
 		}
 		all := errors.Join(got.failures...)
@@ -171,7 +171,7 @@ func (o *oracle) readsUnverifiedPieces(p pull) bool {
 }
 
 // readsSpoiledFile reports whether a client reads a file without a digest of which the server has
-// sent wrong bytes. No node can notice that, so they may stay (docs/promises.md).
+// sent wrong bytes. No node can notice that, so they may stay (docs/known-issues.md).
 func (o *oracle) readsSpoiledFile(p pull) bool {
 	if !o.content[p.repo].lacksDigest() {
 		return false
