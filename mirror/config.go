@@ -37,8 +37,8 @@ type Config struct {
 	// answers at /v2/ and nobody else knows the answer. Default 2 min.
 	ManifestTimeout time.Duration
 	// StallTimeout is how long the mesh may deliver no new byte of a blob after the first one.
-	// After that, the registry is asked for the rest, unless the mesh still expects it. Default 60
-	// s.
+	// After that, the registry is asked for the rest, unless the mesh still expects it.
+	// Default 60 s.
 	StallTimeout time.Duration
 	// WriteTimeout is how long a client may take to accept the next chunk of a body, which is at
 	// most 1 MiB, or to send the next bytes of a push. Default 15 min, because some clients pack or

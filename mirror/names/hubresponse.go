@@ -166,8 +166,8 @@ func (r *Resolver) wasJustRefused(auth string, n Name) bool {
 	return age(refused) < maxTagAge && refused.After(r.newestVersion(n).At)
 }
 
-// closeGate records that some files of a model are not public. If the whole model or the refused
-// file was public before (wasOpen), the model's rules have changed. Then no earlier permission to
+// closeGate records that some files of a model are not public. If the refused file (wasOpen) or the
+// whole model was public before, the model's rules have changed. Then no earlier permission to
 // anonymous clients counts.
 func (r *Resolver) closeGate(n Name, wasOpen bool) {
 	if wasOpen || r.isOpen(n.Ref) {

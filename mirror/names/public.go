@@ -116,8 +116,8 @@ func (r *Resolver) isPublicBlob(ctx context.Context, n Name, g Grant) bool {
 	return public && current
 }
 
-// mayAskInBackground reports whether a range can be served before the registry has said if its blob
-// is public. That is so in an outage, and if the registry has answered that question before.
+// mayAskInBackground reports whether a range need not wait while the node asks if its blob is public.
+// That is so in an outage, and if an earlier response to that question can serve meanwhile.
 func (r *Resolver) mayAskInBackground(n Name, g Grant) bool {
 	return g.stale || r.visible.Contains(imageOf(n, g)) || !r.ledger.refusedAt(anonymous, n).IsZero()
 }

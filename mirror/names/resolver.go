@@ -89,7 +89,7 @@ type Resolver struct {
 	budgets        *budgets
 	vouchedReports *lru.Cache[Name, vouchedReport]
 	recalls        *lru.Cache[Question, cachedReports]
-	rechecks       *lru.Cache[Name, struct{}]  // read with credentials; Run asks whether they are public too
+	rechecks       *lru.Cache[Name, struct{}]  // only credentials got a response for them; Run asks whether they are public
 	strangers      *lru.Cache[Name, time.Time] // when an anonymous request for that very name was refused
 	onlyLacksRight *lru.Cache[Hash, time.Time] // when a password passed its test after a repository had refused it
 	heardLists     *lru.Cache[Name, Meaning]   // the newest known version of lists that this node has not read
