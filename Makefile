@@ -52,7 +52,7 @@ sim-goals: build ## Simulate every scenario that has goals and print what is rea
 	./$(BIN) sim goals $(ARGS)
 
 # Only a test binary can have a virtual clock.
-sim-whole: ## Play scenarios with whole nodes on a virtual clock, beside the policy alone (ARGS="rollout --plot pictures")
+sim-whole: ## Run scenarios with whole nodes on a virtual clock, beside the policy alone (ARGS="rollout --plot pictures")
 	$(GO) test -c -vet=off -o bin/whole.test ./netsim/whole
 	./bin/whole.test -test.timeout 0 -test.run '^TestCommandLine$$' -- $(or $(ARGS),--help)
 

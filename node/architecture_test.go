@@ -31,3 +31,23 @@ func TestColdPullIsWhereTheDocsSay(t *testing.T) {
 		}
 	}
 }
+
+// The map of the tree and the glossary name files and packages by their paths.
+func TestPathsInTheMapAndTheGlossaryExist(t *testing.T) {
+	path := regexp.MustCompile("`((?:cmd|deploy|dht|docs|e2e|exchange|internal|mirror|netsim|node|seed)/[\\w/.]*)`")
+	for _, page := range []string{"architecture.md", "glossary.md"} {
+		doc, err := os.ReadFile("../docs/dev/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		named := path.FindAllSubmatch(doc, -1)
+		if len(named) == 0 {
+			t.Errorf("%s names no path", page)
+		}
+		for _, match := range named {
+			if _, err := os.Stat(filepath.Join("..", string(match[1]))); err != nil {
+				t.Errorf("%s: %v", page, err)
+			}
+		}
+	}
+}
