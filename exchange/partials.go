@@ -11,8 +11,8 @@ import (
 // such a blob when a client or peer asks for it, and forgets it again later.
 
 // keepPartial closes the partial blob of a pull that has ended, and announces the pieces that stay.
-// If the blob has run out of room, pieces that were fetched for ranges are deleted, because this
-// node could never verify them.
+// If the blob has run out of room and has pieces that were fetched for ranges, all of it is
+// deleted, because this node could never verify those pieces.
 func (x *Exchange) keepPartial(p *pull) {
 	partial, full := p.state.takePartial()
 	switch {

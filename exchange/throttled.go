@@ -17,7 +17,7 @@ const (
 	maxThrottled  = 256             // registries that are remembered
 )
 
-var errThrottled = errors.New("rate limited by the registry (429)")
+var errThrottled = errors.New("recently rate limited by the registry")
 
 // isThrottled reports whether a registry has recently rate limited this node or one of its seeds.
 func (x *Exchange) isThrottled(registry string) bool {

@@ -42,9 +42,9 @@ func (x *Exchange) bookFetch(d *Delivery, p *pull, since time.Time) {
 }
 
 // bookWait adds a wait for a piece to a Delivery, and divides it among those who caused it. The
-// time until a peer was given up is charged to that peer, and the time until the registry was asked
-// to the mesh. The rest is charged to the supplier of the piece. originAsked is nil if the registry
-// was not asked, and lost is nil if no peer was lost.
+// time until a peer was given up is charged to that peer. If the registry has sent the piece, the
+// time before it was asked is charged to the mesh. The rest is charged to the supplier of the
+// piece. originAsked is nil if the registry was not asked, and lost is nil if no peer was lost.
 func bookWait(d *Delivery, w pieceWait, supplier Supplier, originAsked *time.Time, lost *lostPeer) {
 	at, end := w.since, w.since.Add(w.took)
 	bookUntil := func(s Supplier, t time.Time) {

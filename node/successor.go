@@ -29,8 +29,8 @@ func clientAddresses(cfg *Config) map[string]string {
 }
 
 // inherit takes over the sockets of the previous process. Call it only after the first reads from
-// disk. If those reads hang, the sockets are still in systemd's store, which turns the waiting
-// clients away.
+// disk. If those reads hang, p.fdStore closes the sockets that were not taken, which turns the
+// waiting clients away.
 func (p *process) inherit() {
 	p.requests = systemd.NewRequests(p.fdStore, howLongToKeep)
 	for flag, l := range p.fdStore.TakeListeners(clientAddresses(&p.cfg)) {

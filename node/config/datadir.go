@@ -21,7 +21,7 @@ const (
 	KeptFile     = "kept"         // which images the hosts of the mesh keep ready; JSON, mode 0600. kept.running counts crashes
 	UnpackedFile = "unpacked"     // the images in the runtime that meshd may remove; JSON, mode 0600
 	TagsFile     = "tags"         // last digests of tags, used while a registry is unavailable; JSON lines, mode 0600
-	GrantsFile   = "grants"       // credentials that registries have accepted or refused; encrypted, mode 0600
+	GrantsFile   = "grants"       // what registries have allowed and refused; encrypted, mode 0600
 	PullsFile    = "pulls"        // the pulls of the last 30 days; JSON lines, mode 0600
 	TotalsFile   = "totals"       // bytes and pulls of each hour of the last 30 days; JSON, mode 0600
 

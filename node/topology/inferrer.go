@@ -110,8 +110,8 @@ func (f *zoneGroup) median() time.Duration {
 	return f.rtts[len(f.rtts)/2]
 }
 
-// groups returns the zones of this place, ordered by name. outside is true if most other members
-// of the node's own zone are far away. Then the node has moved, or was misled.
+// groups returns the zones of this place, ordered by name. outside is true if the node's own zone
+// has more far members than near ones. Then the node has moved, or was misled.
 func (z *zoneInferrer) groups(now time.Time, seen []sighting) (list []*zoneGroup, outside bool) {
 	byName := make(map[string]*zoneGroup)
 	get := func(name string) *zoneGroup {

@@ -33,8 +33,8 @@ func (c *Client) RelayToTokenServer(registry string, r *http.Request) (*http.Res
 // are not used again, so the registry decides by the account's current rights. If value is "", the
 // next pull fetches one.
 //
-// A client must not choose the token that decides what is public. So AdoptToken only drops the
-// node's anonymous token, and the node fetches a new one itself.
+// A client must not choose the token that decides what is public. So the node's anonymous token is
+// dropped instead of replaced, and the node fetches a new one itself.
 func (c *Client) AdoptToken(ref oci.Ref, login, value string, life time.Duration) {
 	registry, err := canonicalRegistry(ref.Registry)
 	if err != nil {

@@ -1,5 +1,5 @@
 name: imports-wait-on-quick-line
-about: Imports that only wait on a quick link stay there. Moved to another, they would enter the zone twice.
+about: Imports that only wait on a quick connection stay there. Moved to another, they would enter the zone twice.
 seed: 783451
 zones:
   - {name: a, in: 25Gbit/s, out: 25Gbit/s, hosts: 6, host: {up: 10Gbit/s, down: 10Gbit/s}, seeds: 2, seed_host: {up: 10Gbit/s, down: 10Gbit/s}}

@@ -1,5 +1,5 @@
 name: queued-imports
-about: Imports queue because the host's link is full. Moving them to other links would bring them twice.
+about: Imports queue because the host's link is full. Moving them to other connections would bring them twice.
 seed: 632252
 zones:
   - {name: a, in: 1Gbit/s, out: 1Gbit/s, hosts: 3, host: {up: 1Gbit/s, down: 1Gbit/s}, seeds: 2, seed_host: {up: 1Gbit/s, down: 1Gbit/s}}
