@@ -10,8 +10,8 @@ import (
 // which the readers of all zones share. Its own request ends once another reader has got a range.
 //
 // The reader announces the split with a Claim that releases the short stripes. It keeps its lease on the
-// whole stripe. So a node that has missed the Claim, or runs an earlier release, does not read the blob
-// again.
+// whole stripe, also if other nodes read all short stripes (leaveSplit). So a node that has missed the
+// Claim, or runs an earlier release, does not read the blob again.
 
 const (
 	// A split wastes the bytes that are on their way in the stopped response. So a stripe is split only
@@ -127,6 +127,58 @@ func (o *originReads) prolong(f *fetch) {
 // has ended, since the origin would send the same pieces in both.
 func (o *originReads) isSplitting() bool {
 	return o.b.shares() && slices.ContainsFunc(o.fetches, func(f *fetch) bool { return f.shortened && f.replacedAt == 0 })
+}
+
+// leasesSplitStripe reports whether this node has the lease on a whole stripe that is split.
+func (o *originReads) leasesSplitStripe() bool {
+	b := o.b
+	for u := range min(b.wholeStripes, fewStripes) {
+		if b.split[u] && b.claims.stripes[u].state == granted {
+			return true
+		}
+	}
+	return false
+}
+
+// leaveSplit leaves a split stripe to the nodes that are nearer to the origin. If one of them reads short
+// stripes, this node keeps the lease on the whole stripe. Otherwise they may all run an earlier release, and
+// need that lease. To find out, this node claims the short stripe that they would read first.
+func (o *originReads) leaveSplit() {
+	b := o.b
+	short := b.claims.stripes[b.wholeStripes:]
+	heldByOther := func(cl claim) bool { return cl.state == denied && cl.node != "" }
+	switch {
+	case slices.ContainsFunc(short, heldByOther):
+		o.releaseAllButSplit()
+	case slices.ContainsFunc(short, func(cl claim) bool { return cl.state == granted }):
+		b.claims.release(ScopeOrigin)
+	case !slices.ContainsFunc(short, func(cl claim) bool { return cl.state == pending }):
+		o.claimFirstShort()
+	}
+}
+
+// claimFirstShort claims the first short stripe that has a piece which only the origin can provide.
+func (o *originReads) claimFirstShort() {
+	b := o.b
+	for u := b.wholeStripes; u < len(b.claims.stripes); u++ {
+		if b.claims.stripes[u].open(o.now) && b.stripeNeedsOrigin(uint32(u)) {
+			b.claims.request(ScopeOrigin, []uint32{uint32(u)})
+			return
+		}
+	}
+}
+
+// releaseAllButSplit gives back the leases of this node, except those on whole stripes that are split.
+func (o *originReads) releaseAllButSplit() {
+	b := o.b
+	var list []uint32
+	for u, cl := range b.claims.stripes {
+		isSplit := u < b.wholeStripes && b.split[u]
+		if cl.state == granted && !isSplit {
+			list = append(list, uint32(u))
+		}
+	}
+	b.claims.releaseStripes(list)
 }
 
 // tellSplit tells a neighbour that wants the blob which short stripes are still to be read.

@@ -1,6 +1,7 @@
 package swarm_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -61,6 +62,58 @@ func TestZonesShareASmallBlobThatIsSlowToRead(t *testing.T) {
 			if got := pullEverywhere(t, net); got.zones < 2 || net.Origin.Sent != size+costOfSplit {
 				t.Errorf("seeds %v: %d zones have read %d bytes of a blob of %d", seeds, got.zones, net.Origin.Sent, size)
 			}
+		}
+	}
+}
+
+// pullBesideEarlierRelease lets a host that is far from the origin begin a pull, and split the blob. The
+// hosts of two nearer zones follow. Those in the zones named by earlier know no short stripes, like the
+// nodes of an earlier release. It returns how many bytes the origin has sent beyond one copy.
+func pullBesideEarlierRelease(t *testing.T, size int64, races bool, earlier ...string) int64 {
+	t.Helper()
+	net := netWithoutRaces(size, 1e6, false)
+	net.Config.WaitForPeers = !races
+	usual := net.Config.StripeBytes
+	for _, zone := range []string{"far", "b", "c"} {
+		net.Config.StripeBytes = usual
+		if slices.Contains(earlier, zone) {
+			net.Config.StripeBytes += swarm.MinPieceSize // an odd number of pieces cannot be halved
+		}
+		for range 5 {
+			nd := net.Add(zone, false)
+			if zone == "far" {
+				nd.OriginRTT = 60 * time.Millisecond
+			}
+		}
+	}
+	net.Nodes()[0].Want(size)
+	for _, nd := range net.Nodes()[1:] {
+		net.At(200*time.Millisecond, func() { nd.Want(size) })
+	}
+	net.Run(2 * time.Minute)
+	for _, nd := range net.Nodes() {
+		if nd.DoneAt == 0 {
+			t.Errorf("%s does not have the blob of %d bytes", nd.ID, size)
+		}
+	}
+	return net.Origin.Sent - size
+}
+
+func TestEarlierReleaseDoesNotReadWhatNearerNodesShare(t *testing.T) {
+	for size := int64(8 * mib); size <= 16*mib; size += 4 * mib {
+		if extra := pullBesideEarlierRelease(t, size, false, "b"); extra != costOfSplit {
+			t.Errorf("%d bytes of a blob of %d were read twice, want %d", extra, size, costOfSplit)
+		}
+	}
+}
+
+// The piece of a race shows that ranges work, so the first request ends. If nobody went on, the hosts
+// would win their races, and each zone would read a copy.
+func TestEarlierReleaseGoesOnIfNoNearerNodeKnowsSplits(t *testing.T) {
+	const costOfRaces = 3 * swarm.MinPieceSize
+	for size := int64(12 * mib); size <= 16*mib; size += 2 * mib {
+		if extra := pullBesideEarlierRelease(t, size, true, "b", "c"); extra != costOfRaces {
+			t.Errorf("%d bytes of a blob of %d were read twice, want %d", extra, size, costOfRaces)
 		}
 	}
 }
