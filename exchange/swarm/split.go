@@ -132,7 +132,7 @@ func (o *originReads) isSplitting() bool {
 // leasesSplitStripe reports whether this node has the lease on a whole stripe that is split.
 func (o *originReads) leasesSplitStripe() bool {
 	b := o.b
-	for u := range min(b.wholeStripes, fewStripes) {
+	for u := range min(b.wholeStripes, fewStripes) { // a larger blob is never split
 		if b.split[u] && b.claims.stripes[u].state == granted {
 			return true
 		}
@@ -140,9 +140,10 @@ func (o *originReads) leasesSplitStripe() bool {
 	return false
 }
 
-// leaveSplit leaves a split stripe to the nodes that are nearer to the origin. If one of them reads short
-// stripes, this node keeps the lease on the whole stripe. Otherwise they may all run an earlier release, and
-// need that lease. To find out, this node claims the short stripe that they would read first.
+// leaveSplit leaves a split stripe to the nodes that are nearer to the origin. It asks whether they know
+// splits, by claiming the short stripe that they would read first. If another node holds that stripe, this
+// node keeps the lease on the whole one. If the claim is granted, the nearer nodes probably all run an
+// earlier release. They need the lease on the whole stripe, so this node gives it back.
 func (o *originReads) leaveSplit() {
 	b := o.b
 	short := b.claims.stripes[b.wholeStripes:]
@@ -158,6 +159,7 @@ func (o *originReads) leaveSplit() {
 }
 
 // claimFirstShort claims the first short stripe that has a piece which only the origin can provide.
+// If there is no such stripe, it claims nothing.
 func (o *originReads) claimFirstShort() {
 	b := o.b
 	for u := b.wholeStripes; u < len(b.claims.stripes); u++ {
