@@ -10,7 +10,7 @@ import (
 // which the readers of all zones share. Its own request ends once another reader has got a range.
 //
 // The reader announces the split with a Claim that releases the short stripes. It keeps its lease on the
-// whole stripe, also if other nodes read all short stripes (leaveSplit). So a node that has missed the
+// whole stripe, even if it reads no short stripe itself (leaveSplit). So a node that has missed the
 // Claim, or runs an earlier release, does not read the blob again.
 
 const (
