@@ -2,13 +2,14 @@
 # The image is not published. docs/install.md#docker-compose says how to load it and how to make
 # mesh.key. Then run this as root:
 #
+#   echo MESHD_IMAGE=localhost/meshd:v1.2.0 > .env
 #   chown 65532 mesh.key; chmod 600 mesh.key
 #   BOOTSTRAP=10.0.0.1:65003 docker compose up -d
 #   docker compose run --rm --user 0 --volume /etc/docker:/host/etc/docker meshd setup docker --root /host
 #   systemctl reload docker
 services:
   meshd:
-    image: ghcr.io/meshd-project/meshd:${MESHD_VERSION:-latest}
+    image: ${MESHD_IMAGE:?name your own copy of the image of meshd in the file .env, as docs/install.md says}
     network_mode: host
     restart: unless-stopped
     read_only: true

@@ -1,4 +1,4 @@
-# Made from deploy/helm by `make generate`. See docs/kubernetes.md.
+# Made from deploy/helm by `make generate`. Fill in each empty image: docs/kubernetes.md#without-helm.
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -83,7 +83,7 @@ spec:
       containers:
         # The first container, so that containerd pulls through meshd as soon as that runs.
         - name: containerd-hosts
-          image: ghcr.io/meshd-project/meshd:latest
+          image: ""
           args:
             - setup
             - containerd
@@ -108,7 +108,7 @@ spec:
             - name: certs
               mountPath: /host/etc/containerd/certs.d
         - name: meshd
-          image: ghcr.io/meshd-project/meshd:latest
+          image: ""
           args:
             - run
             - --config=/etc/meshd/config/meshd.yaml
@@ -239,7 +239,7 @@ spec:
       containers:
         # The first container, so that containerd pulls through meshd as soon as that runs.
         - name: containerd-hosts
-          image: ghcr.io/meshd-project/meshd:latest
+          image: ""
           args:
             - setup
             - containerd
@@ -264,7 +264,7 @@ spec:
             - name: certs
               mountPath: /host/etc/containerd/certs.d
         - name: meshd
-          image: ghcr.io/meshd-project/meshd:latest
+          image: ""
           args:
             - run
             - --config=/etc/meshd/config/meshd.yaml

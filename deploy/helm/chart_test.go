@@ -39,6 +39,16 @@ const manifests = "../kubernetes.yaml"
 // names. The chart has no defaults for the values in without.
 func render(t *testing.T, values, kubernetes string, without ...string) []byte {
 	t.Helper()
+	out, err := tryRender(t, values, kubernetes, without...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// tryRender is like render, but returns the error with which the chart refuses the values.
+func tryRender(t *testing.T, values, kubernetes string, without ...string) ([]byte, error) {
+	t.Helper()
 	chart, err := loader.Load("meshd")
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +67,7 @@ func render(t *testing.T, values, kubernetes string, without ...string) []byte {
 	}
 	files, err := engine.Render(chart, all)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	var out bytes.Buffer
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -65,7 +75,7 @@ func render(t *testing.T, values, kubernetes string, without ...string) []byte {
 			out.WriteString("---\n" + strings.TrimPrefix(text, "---\n") + "\n")
 		}
 	}
-	return out.Bytes()
+	return out.Bytes(), nil
 }
 
 func readValues(t *testing.T, file string) map[string]any {
@@ -265,9 +275,12 @@ func TestMeshKey(t *testing.T) {
 	}
 }
 
-// The plain manifests are what the chart gives for examples/plain.yaml.
+// The plain manifests are what the chart gives for examples/plain.yaml, but name no image. The API
+// server refuses them so, and pods that already run stay as they are.
 func TestPlainManifests(t *testing.T) {
-	want := slices.Concat([]byte("# Made from deploy/helm by `make generate`. See docs/kubernetes.md.\n"), render(t, "examples/plain.yaml", "v1.35.0"))
+	const header = "# Made from deploy/helm by `make generate`. Fill in each empty image: docs/kubernetes.md#without-helm.\n"
+	want := slices.Concat([]byte(header), render(t, "examples/plain.yaml", "v1.35.0"))
+	want = bytes.ReplaceAll(want, []byte("image: registry.example/infra/meshd:latest"), []byte(`image: ""`))
 	if *update {
 		if err := os.WriteFile(manifests, want, 0o644); err != nil {
 			t.Fatal(err)

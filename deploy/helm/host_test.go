@@ -10,8 +10,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// valuesFile returns a file with these values.
+// valuesFile returns a file with these values, which are in YAML's block style, and with an image.
 func valuesFile(t *testing.T, values string) string {
+	t.Helper()
+	return writeValues(t, "image: {repository: registry.example/infra/meshd}\n"+values)
+}
+
+func writeValues(t *testing.T, values string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "values.yaml")
 	if err := os.WriteFile(file, []byte(values), 0o600); err != nil {
@@ -44,10 +49,10 @@ func readableAt(pod corev1.PodSpec, c corev1.Container, path string) string {
 func TestPodsGetTheNameServersAndMirrorsOfTheirNode(t *testing.T) {
 	const resolvConf, certs = "/etc/resolv.conf", "/etc/containerd/certs.d"
 	for name, row := range map[string]struct{ values, without, resolvConf, certs string }{
-		"defaults":       {"{}", "", resolvConf, certs},
-		"an older chart": {"{}", "hostResolvConf", resolvConf, certs},
-		"other places":   {"{hostResolvConf: /run/resolv.conf, containerd: {certsDir: /etc/hosts.d}}", "", "/run/resolv.conf", "/etc/hosts.d"},
-		"neither":        {`{hostResolvConf: "", containerd: {enabled: false}}`, "", "", ""},
+		"defaults":       {"", "", resolvConf, certs},
+		"an older chart": {"", "hostResolvConf", resolvConf, certs},
+		"other places":   {"hostResolvConf: /run/resolv.conf\ncontainerd: {certsDir: /etc/hosts.d}", "", "/run/resolv.conf", "/etc/hosts.d"},
+		"neither":        {"hostResolvConf: ''\ncontainerd: {enabled: false}", "", "", ""},
 	} {
 		for _, o := range objects(t, render(t, valuesFile(t, row.values), "v1.35.0", row.without)) {
 			for _, pod := range podsOf(o) {

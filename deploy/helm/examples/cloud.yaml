@@ -1,4 +1,5 @@
 # Cloud hosts with little disk space. Only the hosts of one pool run meshd.
+image: {repository: registry.example/infra/meshd}
 zoneFrom: aws-id
 keepInZone: true
 cache:

@@ -1,1 +1,2 @@
-{} # the defaults
+# The defaults. Only the image has none.
+image: {repository: registry.example/infra/meshd}

@@ -2,7 +2,7 @@
 # node of meshd on every host. (Kubernetes calls the hosts nodes.) See also docs/kubernetes.md.
 
 image:
-  repository: ghcr.io/meshd-project/meshd   # not published: name your own copy
+  repository: ""         # required: your own copy, such as registry.example/infra/meshd
   tag: ""                # default: the chart's appVersion
   pullPolicy: ""         # default: Always for the tag latest, else IfNotPresent
   pullSecrets: []        # names of Secrets

@@ -13,7 +13,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- end }}
 
+{{/* helm upgrade --reuse-values keeps the default of an older chart, a name that anybody could register. */}}
 {{- define "meshd.image" -}}
+{{- if has (.Values.image.repository | default "") (list "" "ghcr.io/meshd-project/meshd") }}
+{{- fail "set image.repository to your own copy of meshd's image: none is published, and docs/start-kubernetes.md says how to build it" }}
+{{- end -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
 
