@@ -221,6 +221,21 @@ func TestInvalidManifests(t *testing.T) {
 		repo.put("fits", v1.MediaTypeImageManifest, make([]byte, 1000))
 		wantStatus(t, w.do("GET", appPath+"manifests/fits"), 200)
 	})
+	t.Run("too many entries", func(t *testing.T) {
+		w := newWorld(t, Config{})
+		data := `{"schemaVersion":2,"layers":[` + strings.Repeat("{},", 1_300_000) + `{}]}`
+		d := w.origin.repo("h.example", "team/app").put("latest", v1.MediaTypeImageManifest, []byte(data))
+		for _, reference := range []string{"latest", d.String()} {
+			rec := w.do("GET", appPath+"manifests/"+reference)
+			wantStatus(t, rec, 502)
+			if !strings.Contains(rec.Body.String(), "too many entries: the limit is 50000") {
+				t.Errorf("%s: %s", reference, rec.Body)
+			}
+		}
+		if len(w.docs.docs) != 0 {
+			t.Fatal("the manifest was stored")
+		}
+	})
 	t.Run("unexpected 304", func(t *testing.T) {
 		w := newWorld(t, Config{})
 		w.origin.Intercept(origintest.Manifests, origintest.Status(304))

@@ -98,9 +98,15 @@ func IsGone(err error) bool { return VerdictOf(Status(err)) == Absent }
 func IsLimit(err error) bool { return VerdictOf(Status(err)) == RateLimited }
 
 // TooLargeError is an answer of the registry with more than Limit bytes.
-type TooLargeError struct{ Limit int64 }
+type TooLargeError struct {
+	Limit   int64
+	Entries bool // Limit counts the entries of a manifest, and not bytes
+}
 
 func (e TooLargeError) Error() string {
+	if e.Entries {
+		return fmt.Sprintf("the manifest has too many entries: the limit is %d", e.Limit)
+	}
 	if e.Limit%(1<<20) == 0 {
 		return fmt.Sprintf("the registry's answer is too large: the limit is %d MiB", e.Limit>>20)
 	}

@@ -27,8 +27,11 @@ type Manifest struct {
 }
 
 // ParseManifest parses a manifest or an index. It skips fields whose values have a wrong type, and
-// checks no digest.
+// checks no digest. It refuses what CheckEntries refuses.
 func ParseManifest(data []byte) (m Manifest, err error) {
+	if err := CheckEntries(data); err != nil {
+		return Manifest{}, err
+	}
 	var wrongType *json.UnmarshalTypeError
 	if err := json.Unmarshal(data, &m); err != nil && (!errors.As(err, &wrongType) || wrongType.Field == "") {
 		return Manifest{}, err

@@ -144,5 +144,8 @@ func fetchManifest(ctx context.Context, c *origin.Client, ref oci.Ref, d digest.
 	if len(data) > MaxManifest || d.Algorithm().FromBytes(data) != d {
 		return nil, fmt.Errorf("manifest %s of %s: %w", d, ref, origin.ErrInvalid)
 	}
+	if err := oci.CheckEntries(data); err != nil { // another try would get the same bytes
+		return nil, fmt.Errorf("manifest %s of %s: %w: %v", d, ref, origin.ErrRefused, err)
+	}
 	return data, nil
 }

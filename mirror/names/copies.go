@@ -88,6 +88,9 @@ func (r *Resolver) fromMesh(ctx context.Context, want fetch.Request, mediaType s
 	if err == nil && !oci.Matches(want.Digest, data) {
 		err = oci.ErrCorrupt
 	}
+	if err == nil {
+		err = oci.CheckEntries(data)
+	}
 	if err != nil {
 		log.Infow("the mesh did not deliver a manifest", "ref", want.String(), "blob", want.Digest, "err", err)
 		return Document{}, false

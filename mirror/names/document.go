@@ -49,6 +49,9 @@ func readDocument(resp *http.Response, want digest.Digest, limit int64) (Documen
 	if err != nil {
 		return Document{}, err
 	}
+	if err := oci.CheckEntries(data); err != nil {
+		return Document{}, err
+	}
 	doc := Document{MediaType: oci.MediaTypeOf(resp.Header.Get("Content-Type"), data), Size: int64(len(data)), Data: data, Warnings: WarningsOf(resp.Header)}
 	claimed, err := oci.ParseDigest(resp.Header.Get("Docker-Content-Digest"))
 	hasClaim := err == nil
