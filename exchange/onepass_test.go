@@ -67,7 +67,7 @@ func TestStatesOfSenderDoNotDecideDigest(t *testing.T) {
 		want   error
 	}{
 		"honest":                           {right, statesOf(t, right), nil},
-		"older node without states":        {right, make([]store.State, 7), nil},
+		"peer without states":              {right, make([]store.State, 7), nil},
 		"right bytes with wrong states":    {right, statesOf(t, wrong), nil},
 		"wrong bytes with right states":    {wrong, statesOf(t, right), store.ErrDigestMismatch},
 		"wrong bytes with matching states": {wrong, statesOf(t, wrong), store.ErrDigestMismatch},

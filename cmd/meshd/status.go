@@ -29,14 +29,12 @@ func (s *statusCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err := show(ctx, std, &s.adminFlags, s.JSON, path, printStatus); err != nil || s.JSON {
 		return err
 	}
-	// A node of an earlier release does not say what is arriving. The status is complete without it.
-	_ = show(ctx, std, &s.adminFlags, false, "/v1/pulls", func(w io.Writer, now node.Pulls) {
+	return show(ctx, std, &s.adminFlags, false, "/v1/pulls", func(w io.Writer, now node.Pulls) {
 		if len(now.Pulls) > 0 {
 			fmt.Fprintln(w)
 			printArriving(w, now.Pulls)
 		}
 	})
-	return nil
 }
 
 // printStatus prints a verdict, and the status as a table, without the rows that have nothing to say.
@@ -77,9 +75,7 @@ func printStatus(w io.Writer, s node.Status) {
 		fmt.Fprintf(w, "bucket, reading\t%s\n", healthText(b.Read))
 		fmt.Fprintf(w, "bucket, writing\t%s, %d blobs waiting\n", healthText(b.Write), b.Pending)
 	}
-	if s.History != (node.History{}) { // a node of an earlier release has none
-		printHistory(w, &s.History)
-	}
+	printHistory(w, &s.History)
 }
 
 func meshKeysText(keys []node.MeshKey) string {

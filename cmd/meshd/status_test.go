@@ -13,7 +13,7 @@ import (
 func TestStatusShowsTrouble(t *testing.T) {
 	var st node.Status
 	if err := json.Unmarshal([]byte(`{
-		"peer_id": "x", "bytes_in": {}, "bytes_out": {}, "store": {},
+		"peer_id": "x", "bytes_in": {}, "bytes_out": {}, "store": {}, "verdict": {},
 		"not_kept": {"why": "the disk is full", "do": "free some space", "since": "2026-01-02T03:04:05Z"},
 		"seed_storage": {"read": {"problem": ""}, "write": {"problem": "forbidden", "detail": "403", "failed": 3, "rest_seconds": 9}, "pending": 7},
 		"history": {"day": {"pulled": 2097152, "origin": 1048576, "pulls": 3, "failed": 1}, "month": {}, "trouble": "a pull failed 3m ago: no answer"}

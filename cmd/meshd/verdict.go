@@ -15,8 +15,7 @@ import (
 // at most.
 const aloneTimeout = 5 * time.Second
 
-// aloneForUnknownReason is what to say about a node without peers that gives no reason, such as
-// one of an earlier release.
+// aloneForUnknownReason is what to say about a node without peers that gives no reason.
 const aloneForUnknownReason = "If this host should have peers, `meshd doctor` says why it has none."
 
 // noTroubleFound ends a verdict without trouble. It points to the doctor, because the quick check
@@ -27,12 +26,6 @@ const noTroubleFound = "A quick check found no trouble. `meshd doctor` checks th
 // from peers, and any trouble.
 func printVerdict(w io.Writer, s *node.Status) {
 	fmt.Fprintf(w, "%s %s\n", cli.MeshSize(s), peerShareText(s))
-	if s.Verdict == nil { // a node of an earlier release
-		if s.Peers == 0 {
-			fmt.Fprintln(w, aloneForUnknownReason)
-		}
-		return
-	}
 	alone := s.Verdict.Alone
 	troubles := troublesOf(s)
 	switch {
@@ -86,8 +79,7 @@ func printAlone(w io.Writer, alone *node.Check) {
 	}
 }
 
-// whyAlone asks the node why no peer is connected, and returns nil if one is. A node of an earlier
-// release responds with an error.
+// whyAlone asks the node why no peer is connected, and returns nil if one is.
 func (f *adminFlags) whyAlone(ctx context.Context) (alone *node.Check, err error) {
 	ctx, cancel := context.WithTimeout(ctx, aloneTimeout)
 	defer cancel()

@@ -2,13 +2,9 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
-	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/node"
 )
 
@@ -31,8 +27,6 @@ func TestVerdictClaimsOnlyWhatTheNodeKnows(t *testing.T) {
 			"This host is alone." + idle + "\nTrouble: a pull failed",
 		},
 		{"alone without a reason", `{"members": 1, "verdict": {}}`, "This host is alone." + idle + "\n" + aloneForUnknownReason},
-		{"earlier release", `{"peers": 1, "members": 1}`, "In a mesh of which this node knows 2 hosts." + idle},
-		{"earlier release, alone", `{}`, "This host is alone." + idle + "\n" + aloneForUnknownReason},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			var s node.Status
@@ -45,21 +39,5 @@ func TestVerdictClaimsOnlyWhatTheNodeKnows(t *testing.T) {
 				t.Errorf("got\n%swant\n%s", out.String(), row.want)
 			}
 		})
-	}
-}
-
-// The server responds like a node of an earlier release, which ignores the limit.
-func TestPullsShowsTheLastTen(t *testing.T) {
-	mux := http.NewServeMux()
-	mux.HandleFunc("/v1/pulls", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"pulls": []}`) })
-	mux.HandleFunc("/v1/pulls/past", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `[`+strings.Repeat(`{"image": "new"},`, 10)+`{"image": "old"}]`)
-	})
-	server := httptest.NewServer(mux)
-	defer server.Close()
-	var out strings.Builder
-	code := run([]string{"pulls", "--admin-addr", server.Listener.Addr().String(), "--data-dir", t.TempDir()}, cli.Streams{Out: &out, Err: &out})
-	if got := out.String(); code != 0 || !strings.HasPrefix(got, "STARTED") || strings.Count(got, " new ") != 10 || strings.Contains(got, " old ") {
-		t.Errorf("exit code %d:\n%s", code, got)
 	}
 }

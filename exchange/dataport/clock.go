@@ -10,7 +10,7 @@ import (
 )
 
 // clockPath is a path that the data port does not serve. A peer answers with an error, and the
-// Date header of the error has the peer's time. Old releases do the same.
+// Date header of the error has the peer's time.
 const clockPath = "/clock"
 
 // Clock asks a member for the time, and returns how far its clock is ahead of this node's. The

@@ -88,8 +88,8 @@ func (ra *rangeAsks) send() {
 }
 
 // noteRefusal handles a seed's refusal of a range. It reports whether this node asks the seed again
-// at once, for the whole blob. That may succeed, because old seeds read no ranges, and no seed
-// reads ranges from a mirror that this host lacks.
+// at once, for the whole blob. That may succeed, because no seed reads ranges from a mirror that
+// this host lacks.
 func (ra *rangeAsks) noteRefusal(why OriginErrorKind) bool {
 	isRest := func(r reader) bool { return r.kind == restOfBlob }
 	if ra.whole || why != OriginRefused || !slices.ContainsFunc(ra.b.readers, isRest) {

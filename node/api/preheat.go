@@ -63,7 +63,6 @@ func (a *API) createPreheat(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return preheatError(err)
 	}
-	// keep is not in the body, because nodes of earlier releases refuse unknown fields.
 	mustKeep := r.URL.Query().Get("keep") == "true"
 	if mustKeep {
 		request.Scope = cmp.Or(request.Scope, preheat.ScopeAll)

@@ -23,8 +23,8 @@ const (
 func (a Agent) String() string { return agentPrefix + agentWord(a.Version) + " " + agentWord(a.Host) }
 
 // AgentOf returns what a peer has said about itself. Its fields are printable words of at most 64
-// bytes. They are "" if the peer has said nothing, or runs an old release, which says only
-// "meshd". libp2p forgets what a peer said a minute after the connection has ended.
+// bytes. They are "" if the peer has said nothing. libp2p forgets what a peer said a minute after
+// the connection has ended.
 func AgentOf(peers peerstore.PeerMetadata, id peer.ID) Agent {
 	said, err := peers.Get(id, "AgentVersion")
 	if err != nil {

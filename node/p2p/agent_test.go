@@ -31,7 +31,7 @@ func TestParseAgent(t *testing.T) {
 		{"complete", "meshd/v1.2.3 web-1", Agent{"v1.2.3", "web-1"}},
 		{"without a host name", "meshd/v1.2.3", Agent{"v1.2.3", ""}},
 		{"without a version", "meshd/ web-1", Agent{"", "web-1"}},
-		{"earlier release", "meshd", Agent{}},
+		{"no version", "meshd", Agent{}},
 		{"other program", "go-libp2p/0.51 web-1", Agent{}},
 		{"nothing", "", Agent{}},
 		{"control characters", "meshd/v1\n\x1b[31m a\tb\x00c d", Agent{"v1??[31m", "a?b?c?d"}},

@@ -36,7 +36,7 @@ const (
 )
 
 // ViaMember is the address that stands for "through a member that is connected to both". A node
-// that others cannot dial has it among its addresses. Older releases ignore it.
+// that others cannot dial has it among its addresses.
 var ViaMember = multiaddr.StringCast("/p2p-circuit")
 
 // Forwarder returns the member through which a connection with this remote address goes, "" if it

@@ -16,8 +16,7 @@
 //
 // The host opens a stream and writes a JSON array of up to maxBatch blobs. When the seed has dealt
 // with all, it answers with an array that says for each whether it has it. A seed that takes private
-// blobs also lists PrivateProtocol in libp2p's identify. Seeds of earlier releases list neither
-// protocol, and are offered nothing.
+// blobs also lists PrivateProtocol in libp2p's identify.
 //
 // # Failures
 //
