@@ -26,14 +26,15 @@
 //
 // A version of a file is named by its URL, validators and length (file.Identity, store.File), or
 // by its sha256 digest if the client requests one. Files are streamed from the origin and not
-// shared if they have neither a strong validator nor a digest, if they are empty, and if the
-// store has no room.
+// shared if they are empty, and if the store has no room. Nor is a file without a digest shared if
+// it has no strong validator, or if its server means it for one caller (file.Audience).
 //
 // Each request asks the origin for the version first, with the client's own headers. The answer
 // authorizes that request, and the client gets exactly that version, whole, or an error. If a
 // request has headers, they become part of the name, as a hash with a key derived from the mesh
 // key. Such a private file is read from the origin only by nodes whose clients sent these
-// headers, and is given to no client without them.
+// headers, and is given to no client without them. Headers that clients send unasked, such as
+// Accept-Language, count only if the server's Vary names them (probe.go).
 //
 // # Signed URLs
 //

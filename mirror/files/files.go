@@ -157,18 +157,7 @@ func (f *Files) Stat(ctx context.Context, a gateway.Request) (gateway.File, erro
 		r.Hosts, client = f.cfg.Gateway, f.gatewayClient
 	}
 	v := &fileVersion{files: f, source: source{client: client, request: r}}
-	// A URL without an expiry may be valid for one request only. A range from the first byte may
-	// cover the whole file, so such a URL must not be used up by a probe.
-	_, expires := r.Expires()
-	reusable := expires || len(r.Filter) > 0
-	switch {
-	case !r.Signed(), a.Extent == gateway.HeaderOnly:
-		v.info, err = client.Probe(ctx, r)
-	case a.Extent == gateway.Part, a.Extent == gateway.FirstPart && reusable:
-		v.info, err = client.ProbeByte(ctx, r)
-	default:
-		v.info, v.source.early, err = openEarly(ctx, client, r)
-	}
+	err = v.negotiate(ctx, a)
 	if err != nil {
 		return nil, clientError(err)
 	}

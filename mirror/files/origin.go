@@ -75,7 +75,7 @@ func (f *Files) Blob(ctx context.Context, o swarm.OriginRef, content digest.Dige
 	if err != nil {
 		return exchange.OriginBody{}, err
 	}
-	return src.read(ctx, off, n)
+	return src.read(ctx, name, off, n)
 }
 
 // OriginErrorKind classifies an error of Blob for the exchange, which decides by the kind what to
@@ -106,6 +106,7 @@ var originErrors = []struct {
 	{file.ErrNoRange, swarm.OriginNoRange},
 	{file.ErrChanged, swarm.OriginRefused},
 	{file.ErrRefused, swarm.OriginRefused},
+	{errPersonal, swarm.OriginRefused},
 	{errUnknownFile, swarm.OriginRefused},
 	{file.ErrURL, swarm.OriginRefused},
 	{file.ErrUnauthorized, swarm.OriginUnauthorized},

@@ -30,8 +30,8 @@ type source struct {
 	begun   *atomic.Bool  // the hub has sent a part of the file, or no client waits for it
 }
 
-// read reads n bytes of the file from its server, starting at off. A negative n means to the end.
-func (s source) read(ctx context.Context, off, n int64) (exchange.OriginBody, error) {
+// read reads n bytes of the file for the mesh, starting at off. A negative n means to the end.
+func (s source) read(ctx context.Context, name digest.Digest, off, n int64) (exchange.OriginBody, error) {
 	whole := off == 0 && (n < 0 || n == s.version.Size)
 	if s.request.Signed() && !whole && !s.ranges {
 		return exchange.OriginBody{}, fmt.Errorf("%s: %w: the URL may expire before the next range", s.request, file.ErrNoRange)
@@ -49,6 +49,10 @@ func (s source) read(ctx context.Context, off, n int64) (exchange.OriginBody, er
 	if err != nil {
 		return exchange.OriginBody{}, s.final(err)
 	}
+	if body.Personal && store.IsFile(name) && !s.hub {
+		_ = body.Close()
+		return exchange.OriginBody{}, fmt.Errorf("%s: %w", s.request, errPersonal)
+	}
 	if body.Offset != off {
 		_ = body.Close()
 		return exchange.OriginBody{}, fmt.Errorf("%s: %w", s.request, file.ErrNoRange)
@@ -62,6 +66,9 @@ func (s source) read(ctx context.Context, off, n int64) (exchange.OriginBody, er
 	}
 	return out, nil
 }
+
+// errPersonal means that a response must not enter the mesh. Each client then gets its own.
+var errPersonal = errors.New("the server forbids sharing the file")
 
 // send requests n bytes of the file from its own URL.
 func (s source) send(ctx context.Context, off, n int64) (*file.Body, error) {

@@ -31,8 +31,8 @@ type fileVersion struct {
 }
 
 // setName sets the name and origin under which the mesh shares the version. given is the digest
-// that the client requests, or "". A version without a digest and without a strong validator gets
-// no name, so it is not shared.
+// that the client requests, or "". A version without a digest gets no name, and so is not shared,
+// if it has no strong validator or is meant for this caller only.
 func (v *fileVersion) setName(given string) error {
 	r, version, f := v.source.request, v.source.version, v.files
 	d := digest.Digest(given)
@@ -54,7 +54,7 @@ func (v *fileVersion) setName(given string) error {
 		v.name, err = store.Scoped(v.origin.Registry, d)
 		return err
 	}
-	if version.Strong() && version.Size != 0 {
+	if version.Strong() && version.Size != 0 && !v.info.Personal {
 		v.name = store.File(r.Identity(version, f.privateKey()))
 	}
 	return nil

@@ -14,10 +14,12 @@ import (
 type Request struct {
 	URL    string
 	Header http.Header // for the origin
-	Filter []string    // query parameters that do not change which file the URL means
-	Digest string      // of the file, ALGORITHM:HEX; "" if the client knows none
-	Listed bool        // allow only hosts that the node's configuration lists for the gateway
-	Extent Extent      // set by Handler.Serve
+	// Preferences are headers that go to the origin only if its Vary names them.
+	Preferences http.Header
+	Filter      []string // query parameters that do not change which file the URL means
+	Digest      string   // of the file, ALGORITHM:HEX; "" if the client knows none
+	Listed      bool     // allow only hosts that the node's configuration lists for the gateway
+	Extent      Extent   // set by Handler.Serve
 }
 
 // Extent says how much of a file a client asks for.

@@ -121,9 +121,22 @@ var localHeaders = map[string]bool{
 	DigestHeader: true, FilterHeader: true, WaitHeader: true,
 }
 
+// preferences returns the local headers by which an origin may choose the content. Most clients
+// send them unasked, so they must not keep clients from sharing other files.
+func preferences(from http.Header) http.Header {
+	h := http.Header{}
+	for _, name := range []string{"Accept", "Accept-Language", "Origin", "Referer", "User-Agent"} {
+		if value := from.Get(name); value != "" && value != "*/*" {
+			h[name] = from[name]
+		}
+	}
+	return h
+}
+
 // parseRequest returns the file that an HTTP request asks for.
 func parseRequest(r *http.Request) (Request, error) {
 	q := Request{URL: strings.TrimPrefix(r.RequestURI, Prefix), Header: http.Header{}, Listed: true, Digest: r.Header.Get(DigestHeader)}
+	q.Preferences = preferences(r.Header)
 	// Some clients clean the path and leave one slash of two.
 	for _, scheme := range []string{"http:/", "https:/"} {
 		if rest, ok := strings.CutPrefix(q.URL, scheme); ok && !strings.HasPrefix(rest, "/") {

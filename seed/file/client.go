@@ -92,6 +92,7 @@ func (c *Client) Close() error {
 // Info describes a file at its origin.
 type Info struct {
 	Version
+	Audience
 	// Header has the headers that describe the content, such as its type and its encoding.
 	Header http.Header
 	// Name is the last element of the URL's path after all redirects, "" if it has none.
@@ -179,7 +180,7 @@ func (c *Client) probeByte(ctx context.Context, r Request) (Info, error) {
 // infoOf returns what an answer from the URL at says about a file. If the file comes by http although
 // its own URL says https, its validators prove nothing, and it is not shared.
 func infoOf(r Request, at *url.URL, resp *http.Response, size int64) Info {
-	i := Info{Version: versionOf(resp.Header, size), Header: contentHeader(r, resp), Name: BaseName(at)}
+	i := Info{Version: versionOf(resp.Header, size), Audience: audienceOf(resp), Header: contentHeader(r, resp), Name: BaseName(at)}
 	if downgraded(r, at) {
 		i.Version = Version{Size: size}
 	}
@@ -190,14 +191,16 @@ func infoOf(r Request, at *url.URL, resp *http.Response, size int64) Info {
 func downgraded(r Request, at *url.URL) bool { return r.URL.Scheme == "https" && at.Scheme == "http" }
 
 // follow sends a request and follows redirects. It returns the first answer that is no redirect,
-// and the URL that gave it.
+// and the URL that gave it. As with [http.Client], its Request.Response is the last redirect.
 func (c *Client) follow(ctx context.Context, r Request, method string, extra http.Header) (*http.Response, *url.URL, error) {
 	at := r.URL
+	var redirect *http.Response
 	for range maxRedirects {
 		resp, err := c.send(ctx, r, at, method, extra)
 		if err != nil {
 			return nil, at, err
 		}
+		resp.Request.Response = redirect
 		next, err := redirectTarget(at, resp)
 		if err != nil || next == nil {
 			if err != nil {
@@ -208,6 +211,7 @@ func (c *Client) follow(ctx context.Context, r Request, method string, extra htt
 		}
 		_ = resp.Body.Close()
 		at = next
+		redirect = resp
 	}
 	return nil, at, &Error{At: show(at), Err: fmt.Errorf("%w: more than %d redirects", ErrInvalid, maxRedirects)}
 }

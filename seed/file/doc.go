@@ -3,6 +3,7 @@
 //   - [Parse] normalizes a URL, so that requests for the same file can be recognized.
 //   - [Version] is what tells one version of a file from the next: its validators and length.
 //     [Request.Identity] turns request and version into the name of the file in the mesh.
+//   - [Audience] says whether other callers may get a response, by Cache-Control and Vary.
 //   - [Hosts] says which hosts may be contacted, redirects included.
 //   - [Client.Probe] gets the version, and [Client.Read] reads a range of exactly that version.
 //

@@ -15,7 +15,7 @@ var (
 	// metadataPrefixes begin the headers in which buckets send what was uploaded with a file.
 	metadataPrefixes = []string{"X-Amz-Meta-", "X-Goog-Meta-", "X-Ms-Meta-"}
 	// cacheHeaders hold only for the URL that sent them, and not for a URL that redirects there.
-	cacheHeaders = []string{"Cache-Control", "Expires"}
+	cacheHeaders = []string{"Cache-Control", "Expires", "Vary"}
 )
 
 // contentHeader returns the headers of a response to r that describe the file.

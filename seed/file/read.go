@@ -23,6 +23,8 @@ type Body struct {
 	Offset int64       // of the first byte
 	Ranged bool        // the origin sends the requested range; otherwise the whole file
 	Header http.Header // as in Info
+	// Personal is as in Audience. A server may say so only in its response to a GET.
+	Personal bool
 
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -116,6 +118,7 @@ func (b *Body) checkHeader(r Request, resp *http.Response, v Version, off, n int
 		return fail(ErrChanged)
 	}
 	b.Header = contentHeader(r, resp)
+	b.Personal = audienceOf(resp).Personal
 	if b.Size < 0 && v.Strong() {
 		b.Size = v.Size
 	}

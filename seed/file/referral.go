@@ -17,11 +17,17 @@ const maxReferrals = 1024
 // referrals remembers where servers redirected requests for files to. A large file is read in many
 // parts: each of them would otherwise cost a request to the server that redirects.
 type referrals struct {
-	known *lru.Cache[[sha256.Size]byte, *url.URL]
+	known *lru.Cache[[sha256.Size]byte, referral]
+}
+
+// referral is the end of a chain of redirects.
+type referral struct {
+	at       *url.URL
+	redirect *http.Response // the last one, whose Audience holds for later parts too
 }
 
 func newReferrals() referrals {
-	return referrals{lrucache.New[[sha256.Size]byte, *url.URL](maxReferrals)}
+	return referrals{lrucache.New[[sha256.Size]byte, referral](maxReferrals)}
 }
 
 // key names a request with its headers.
@@ -34,9 +40,11 @@ func (r Request) key() [sha256.Size]byte {
 // followPart begins at the file's own server again.
 func (c *Client) followPart(ctx context.Context, r Request, extra http.Header) (*http.Response, *url.URL, error) {
 	key := r.key()
-	if at, ok := c.referrals.known.Get(key); ok {
+	if known, ok := c.referrals.known.Get(key); ok {
+		at := known.at
 		resp, err := c.send(ctx, r, at, http.MethodGet, extra)
 		if err == nil && resp.StatusCode == http.StatusPartialContent {
+			resp.Request.Response = known.redirect
 			return resp, at, nil
 		}
 		if err == nil {
@@ -49,7 +57,7 @@ func (c *Client) followPart(ctx context.Context, r Request, extra http.Header) (
 	}
 	resp, at, err := c.follow(ctx, r, http.MethodGet, extra)
 	if err == nil && resp.StatusCode == http.StatusPartialContent && at.Host != r.URL.Host {
-		c.referrals.known.Add(key, at)
+		c.referrals.known.Add(key, referral{at, resp.Request.Response})
 	}
 	return resp, at, err
 }
