@@ -31,7 +31,7 @@
 //
 // Each request asks the origin for the version first, with the client's own headers. The answer
 // authorizes that request, and the client gets exactly that version, whole, or an error. If a
-// request has headers, they become part of the name, as a hash with a key derived from the mesh
+// request has headers, they become part of the name, as a slow hash that is salted with the mesh
 // key. Such a private file is read from the origin only by nodes whose clients sent these
 // headers, and is given to no client without them. Headers that clients send unasked, such as
 // Accept-Language, count only if the server's Vary names them (probe.go).

@@ -87,6 +87,8 @@ type Files struct {
 	gatewayClient *file.Client // for the gateway, on connections of its own
 	hubClient     *file.Client // for the hub; nil if there is none
 
+	hasher *file.Hasher // for the headers of private files
+
 	hubLimited atomic.Int64 // when the hub last limited an anonymous request, in Unix seconds
 
 	stop func() // stops answering peers
@@ -114,7 +116,7 @@ func New(cfg Config) *Files {
 	f := &Files{
 		cfg: cfg, refs: make(map[digest.Digest]int), sources: lrucache.New[digest.Digest, source](maxSources),
 		roots: newRoots(), conflicts: lrucache.New[digest.Digest, conflict](maxSources),
-		git: newGitChecks(),
+		git: newGitChecks(), hasher: file.NewHasher(cfg.MeshKey),
 	}
 	f.client = file.New(file.Config{Control: f.control(cfg.Allow.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})
 	f.gatewayClient = file.New(file.Config{Control: f.control(cfg.Gateway.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})

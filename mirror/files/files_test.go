@@ -94,7 +94,7 @@ func TestOnlyListedFilesAreShared(t *testing.T) {
 	seed := newFiles(t, "a.example", knower)
 	stranger := newFiles(t, "b.example", knower)
 	nobody := newFiles(t, "", knower)
-	name := func(r file.Request) digest.Digest { return store.File(r.Identity(v, knower.privateKey())) }
+	name := func(r file.Request) digest.Digest { return store.File(r.Identity(v, knower.hasher)) }
 
 	good := request(t, "http://a.example/x?sig=1")
 	knower.retain(name(good), source{client: knower.client, request: good, version: v})

@@ -207,7 +207,7 @@ func (f *Files) checkLocation(name digest.Digest, loc location) (source, error) 
 		return source{}, fmt.Errorf("%s: %w", r, file.ErrRefused)
 	case v.Check() != nil:
 		return source{}, fmt.Errorf("%w: %w", errUnknownFile, v.Check())
-	case store.IsFile(name) && (!v.Strong() || store.File(r.Identity(v, f.privateKey())) != name):
+	case store.IsFile(name) && (!v.Strong() || store.File(r.Identity(v, f.hasher)) != name):
 		return source{}, fmt.Errorf("%s: %w: the location is of another file", r, errUnknownFile)
 	}
 	return source{client: f.client, request: r, version: v}, nil

@@ -50,20 +50,14 @@ func (v *fileVersion) setName(given string) error {
 			return nil
 		}
 		var err error
-		v.origin.Registry = fmt.Sprintf("%x.%s", sha256.Sum256(r.Identity(file.Version{}, f.privateKey())), Registry)
+		v.origin.Registry = fmt.Sprintf("%x.%s", sha256.Sum256(r.Identity(file.Version{}, f.hasher)), Registry)
 		v.name, err = store.Scoped(v.origin.Registry, d)
 		return err
 	}
 	if version.Strong() && version.Size != 0 && !v.info.Personal {
-		v.name = store.File(r.Identity(version, f.privateKey()))
+		v.name = store.File(r.Identity(version, f.hasher))
 	}
 	return nil
-}
-
-// privateKey returns the key for hashes of private headers.
-func (f *Files) privateKey() []byte {
-	sum := sha256.Sum256(append([]byte("meshd private file\x00"), f.cfg.MeshKey()...))
-	return sum[:]
 }
 
 // Info implements gateway.File.
@@ -84,7 +78,7 @@ func (v *fileVersion) tag() string {
 	if !v.source.version.Strong() {
 		return ""
 	}
-	tag := v.source.request.Tag(v.source.version, v.files.privateKey())
+	tag := v.source.request.Tag(v.source.version, v.files.hasher)
 	if root, ok := v.files.roots.disproved.Get(v.name); ok {
 		sum := sha256.Sum256(append([]byte(tag), root[:]...))
 		return hex.EncodeToString(sum[:len(tag)/2])

@@ -618,7 +618,7 @@ func TestIdentity(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return string(r.Identity(v, key))
+		return string(r.Identity(v, NewHasher(func() []byte { return key })))
 	}
 	base := id("http://a.example/b?s=1", nil, v, key, "s")
 	if base != id("HTTP://A.example:80/b?s=2", nil, v, []byte("other"), "s") {

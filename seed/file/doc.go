@@ -28,8 +28,8 @@
 //
 // The headers of a request are sent only to the scheme, host and port of its URL, not to other
 // hosts after a redirect. Errors contain the host and path of a URL, never its query, userinfo or
-// fragment. The [Request.Identity] of a request with headers contains a keyed hash of them: only those
-// who can send the headers can name the file.
+// fragment. The [Request.Identity] of a request with headers contains a slow hash of them
+// ([Hasher]): only those who can send the headers can name the file.
 //
 // # Lifecycle and concurrency
 //

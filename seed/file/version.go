@@ -1,14 +1,11 @@
 package file
 
 import (
-	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 )
@@ -78,26 +75,19 @@ func (v Version) same(o Version) bool {
 
 // Tag returns an ETag, without quotes, for a version. It is a hash of the Identity and does not
 // reveal it.
-func (r Request) Tag(v Version, key []byte) string {
-	sum := sha256.Sum256(append([]byte("meshd tag\n"), r.Identity(v, key)...))
+func (r Request) Tag(v Version, h *Hasher) string {
+	sum := sha256.Sum256(append([]byte("meshd tag\n"), r.Identity(v, h)...))
 	return hex.EncodeToString(sum[:16])
 }
 
 // Identity returns the text whose hash names a version in the mesh. Two requests have the same
 // identity if they name the same file with the same headers, and the origin reported the same
-// validators and length. key prevents others from guessing the headers from their hash. Nodes that
-// share private files need the same key.
-func (r Request) Identity(v Version, key []byte) []byte {
+// validators and length.
+func (r Request) Identity(v Version, h *Hasher) []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "meshd file 1\n%s\n%s\n%s\n%d\n", r.canonicalURL(), v.ETag, v.Modified, v.Size)
 	if r.Private() {
-		mac := hmac.New(sha256.New, key)
-		for _, name := range slices.Sorted(maps.Keys(r.Header)) {
-			for _, value := range r.Header[name] {
-				fmt.Fprintf(mac, "%d %d %s%s", len(name), len(value), name, value)
-			}
-		}
-		b.WriteString(hex.EncodeToString(mac.Sum(nil)))
+		b.WriteString(hex.EncodeToString(h.sum(r)))
 	}
 	return []byte(b.String())
 }
