@@ -11,10 +11,12 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// checkDigest returns an error for a digest that cannot be the name of a file in the store: one
-// that is malformed, or neither sha256 nor sha512. A digest that passes has only lower-case hex
-// after its algorithm, so it cannot lead out of the directory.
+// CheckName returns an error for a text that cannot be the name of a blob in the store. A name that
+// passes has only lower-case hex after its algorithm, so it cannot lead out of the directory.
+func CheckName(name digest.Digest) error { return checkDigest(name) }
+
 func checkDigest(d digest.Digest) error {
+	d, _ = Content(d)
 	switch err := d.Validate(); {
 	case errors.Is(err, digest.ErrDigestUnsupported):
 		return fmt.Errorf("digest %q: %w", d, ErrUnsupported)
@@ -27,43 +29,62 @@ func checkDigest(d digest.Digest) error {
 	return nil
 }
 
-// A private blob is one that a registry gives only to clients with credentials. It is stored
-// under a different name for each registry. So a client that may read it at one registry cannot
-// read the copy of another registry, and a client that only knows its digest can read none. The
-// name has the form of a sha512 digest, so it can be used wherever a digest can:
+// A blob is named by its registry and its digest. So what one registry allows or sends has no effect
+// on the copy of another registry. The name is "sha512:" and these bytes in hex:
 //
 //	bytes  0 to 15   scopeMark, which no SHA-512 begins with (1 in 2^128)
-//	bytes 16 to 31   the start of SHA-256("meshd private blob" NUL registry)
-//	bytes 32 to 63   the sha256 digest that the bytes must have
+//	bytes 16 to 31   the start of SHA-256(scopeSalt, registry)
+//	the rest         the digest that the bytes must have: 32 bytes of sha256, or 64 of sha512
 //
-// Whoever stores or forwards the blob can therefore verify its bytes from the name alone.
-const scopeMark = "meshd private 1."
+// Whoever stores or forwards the blob can therefore verify its bytes from the name alone. Both texts
+// are a part of the format on disk, and are used for public blobs too.
+const (
+	scopeMark = "meshd private 1."
+	scopeSalt = "meshd private blob\x00"
+	scopeSize = 16
+)
 
 var scopedPrefix = string(digest.SHA512) + ":" + hex.EncodeToString([]byte(scopeMark))
 
-// Scoped returns the name under which the private blob d of a registry is stored. registry is
-// HOST or HOST:PORT in its canonical spelling. ErrUnsupported for digests other than sha256,
-// which would not fit into the name.
+// Scoped returns the name of the blob d of a registry. registry is HOST or HOST:PORT in its
+// canonical spelling. It refuses a d that is a name itself, so that a client cannot use one.
 func Scoped(registry string, d digest.Digest) (digest.Digest, error) {
+	if _, scoped := Content(d); scoped || IsFile(d) {
+		return "", fmt.Errorf("digest %q: %w", d, ErrInvalid)
+	}
 	if err := checkDigest(d); err != nil {
 		return "", err
 	}
-	if d.Algorithm() != digest.SHA256 {
-		return "", fmt.Errorf("private blob %s: %w", d, ErrUnsupported)
+	scope := sha256.Sum256([]byte(scopeSalt + registry))
+	return digest.Digest(scopedPrefix + hex.EncodeToString(scope[:scopeSize]) + d.Encoded()), nil
+}
+
+// Sibling returns the name of the blob d in the registry of another name. It returns "" if Scoped
+// has not made that name, or would refuse d.
+func Sibling(name, d digest.Digest) digest.Digest {
+	content, scoped := Content(name)
+	if _, err := Scoped("", d); err != nil || !scoped {
+		return ""
 	}
-	scope := sha256.Sum256([]byte("meshd private blob\x00" + registry))
-	return digest.Digest(scopedPrefix + hex.EncodeToString(scope[:16]) + d.Encoded()), nil
+	return digest.Digest(strings.TrimSuffix(string(name), content.Encoded()) + d.Encoded())
 }
 
 // Content returns the digest that the bytes of a blob must have: the one inside a name made by
 // Scoped, else d itself.
 func Content(d digest.Digest) (content digest.Digest, scoped bool) {
-	name, ok := strings.CutPrefix(string(d), scopedPrefix)
-	if !ok || len(name) != 2*(16+32) {
+	rest, ok := strings.CutPrefix(string(d), scopedPrefix)
+	if !ok || strings.ContainsFunc(rest, isNotHex) {
 		return d, false
 	}
-	return digest.NewDigestFromEncoded(digest.SHA256, name[2*16:]), true
+	for _, a := range algorithms {
+		if len(rest) == 2*(scopeSize+a.Size()) {
+			return digest.NewDigestFromEncoded(a, rest[2*scopeSize:]), true
+		}
+	}
+	return d, false
 }
+
+func isNotHex(r rune) bool { return (r < '0' || r > '9') && (r < 'a' || r > 'f') }
 
 // The digest of a file is unknown until it was read to its end. Its name therefore identifies one
 // version of one file instead. Each piece is verified against the hash and proof given by the node

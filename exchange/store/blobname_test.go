@@ -129,7 +129,7 @@ func TestScoped(t *testing.T) {
 		if content, scoped := Content(id); content != d || !scoped {
 			t.Errorf("%s: content %s, %v", registry, content, scoped)
 		}
-		if _, err := Scoped(registry, id); !errors.Is(err, ErrUnsupported) {
+		if _, err := Scoped(registry, id); !errors.Is(err, ErrInvalid) {
 			t.Errorf("scoped twice: %v", err)
 		}
 	}
@@ -138,7 +138,7 @@ func TestScoped(t *testing.T) {
 			t.Errorf("%q: content %q, %v", d, content, scoped)
 		}
 	}
-	for _, d := range []digest.Digest{"", "sha256:x", digest.SHA512.FromString("x")} {
+	for _, d := range []digest.Digest{"", "sha256:x", digest.SHA384.FromString("x"), File(nil)} {
 		if id, err := Scoped("a.example", d); err == nil {
 			t.Errorf("Scoped of %q returns %q, want an error", d, id)
 		}
@@ -251,4 +251,18 @@ func must(d digest.Digest, err error) digest.Digest {
 		panic(err)
 	}
 	return d
+}
+
+func TestSiblingIsInTheSameRegistry(t *testing.T) {
+	short, long := digest.FromString("x"), digest.SHA512.FromString("x")
+	for _, pair := range [][2]digest.Digest{{short, long}, {long, short}} {
+		name, _ := Scoped("a.example", pair[0])
+		want, _ := Scoped("a.example", pair[1])
+		if got := Sibling(name, pair[1]); got != want || got == "" {
+			t.Errorf("the sibling of %s is %q, want %q", name, got, want)
+		}
+	}
+	if got := Sibling(short, short); got != "" {
+		t.Errorf("a bare digest has the sibling %s", got)
+	}
 }

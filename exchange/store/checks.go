@@ -59,6 +59,9 @@ func (s *Store) loadChecks(e *entry, f *os.File) (*pieceChecks, error) {
 	if err := s.writeSidecar(e.digest, side, false); err != nil {
 		log.Warnw("writing sidecar failed", "blob", e.digest, "err", err)
 	}
+	s.mu.Lock()
+	s.writePublicMark(e)
+	s.mu.Unlock()
 	s.setLayout(e, side)
 	e.checks = newPieceChecks(side)
 	e.checks.states = states

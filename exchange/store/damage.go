@@ -20,6 +20,7 @@ func (s *Store) retireDamaged(e *entry, checks *pieceChecks, why error) {
 	s.scrubs.Corrupt++
 	if !drop {
 		partial.class = e.class
+		partial.public = e.public
 		s.unsynced.remove(e)
 		delete(s.forClients, e)
 		s.addEntry(partial)

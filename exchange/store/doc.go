@@ -34,7 +34,7 @@
 //	blobs/ALG/HEX            complete blob, unless it is external        see above; never after Put
 //	blobs/ALG/HEX.meta       sidecar: piece size, piece hashes, media    only when Put adds a media
 //	                         type; its mtime is the last use, and its    type to a stored blob: by Run
-//	                         mode marks copies and unsynced blobs        if that is public, else at once
+//	                         mode marks public, copied, unsynced blobs   if that is public, else at once
 //	states/HEX.ALG           of a large blob: the State before each      never
 //	                         piece, for peers (states.go)
 //	states/HEX.ALG           of a complete or partial blob: States       never
@@ -83,9 +83,9 @@
 //
 // # Names
 //
-// A blob is named by its digest. Scoped makes the name of a private blob, which a registry gives
-// out for credentials only, from the registry and the digest. File makes the name of a file
-// without a known digest from what identifies it. Both have the form of a digest.
+// Scoped makes the name of a blob from its registry and its digest. File makes the name of a file
+// without a known digest from what identifies it. Both have the type of a digest. The name does not
+// say who may read the blob: it counts as private until MarkPublic.
 //
 // # Room
 //

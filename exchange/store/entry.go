@@ -30,6 +30,7 @@ type entry struct {
 	state       state
 	class       class
 	forClient   bool      // its last Begin was BeginForClient
+	public      bool      // see MarkPublic
 	external    bool      // the data is a file in Config.ExternalDir and takes no room here
 	inIndex     bool      // the index file describes the entry as it is
 	refs        int       // open Blobs

@@ -98,7 +98,7 @@ func (s *Store) addExternal(e *entry) error {
 	if err := s.vacate(e.digest, &out); err != nil {
 		return err
 	}
-	s.entries[e.digest] = e
+	s.listEntry(e)
 	return nil
 }
 
@@ -123,10 +123,10 @@ func (s *Store) recoverExternal(d digest.Digest, meta fs.FileInfo) bool {
 	if err != nil || side.layout.size != info.Size() || !s.acceptsPieceSize(side.layout) {
 		return false
 	}
-	s.entries[d] = &entry{
+	s.listEntry(&entry{
 		digest: d, layout: side.layout, mediaType: side.text, state: stateComplete, external: true,
-		used: meta.ModTime(), stamped: meta.ModTime(),
-	}
+		used: meta.ModTime(), stamped: meta.ModTime(), public: hasPublicMark(meta),
+	})
 	return true
 }
 

@@ -45,6 +45,7 @@ type indexed struct {
 	MediaType string        `json:"media_type,omitempty"`
 	External  bool          `json:"external,omitempty"`
 	Copied    bool          `json:"copied,omitempty"`
+	Public    bool          `json:"public,omitempty"`
 	Used      time.Time     `json:"used"`
 	Scrubbed  time.Time     `json:"scrubbed,omitzero"`
 }
@@ -190,7 +191,8 @@ func (s *Store) listForIndex() []indexed {
 		if e.inIndex = s.belongsInIndex(e, now); e.inIndex {
 			list = append(list, indexed{
 				Digest: e.digest, Size: e.layout.size, PieceSize: e.layout.pieceSize, MediaType: e.mediaType,
-				External: e.external, Copied: e.class == classCopied, Used: e.used.UTC(), Scrubbed: e.scrubbed.UTC().Truncate(time.Second),
+				External: e.external, Copied: e.class == classCopied, Public: e.public,
+				Used: e.used.UTC(), Scrubbed: e.scrubbed.UTC().Truncate(time.Second),
 			})
 		}
 	}
@@ -206,7 +208,7 @@ func (s *Store) recoverIndexed(b *indexed) bool {
 	}
 	e := &entry{
 		digest: b.Digest, layout: l, mediaType: b.MediaType, state: stateComplete, external: b.External,
-		inIndex: true, used: b.Used, stamped: b.Used,
+		inIndex: true, used: b.Used, stamped: b.Used, public: b.Public,
 	}
 	if b.Copied && !b.External {
 		e.class = classCopied

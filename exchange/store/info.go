@@ -20,6 +20,7 @@ type Info struct {
 	MediaType  string
 	InUse      bool // being read or written, so neither Delete nor eviction removes it
 	Pinned     bool // held by a pin, so neither Delete nor eviction removes it
+	Public     bool // see MarkPublic
 	Used       time.Time
 	FromRanges bool // of a partial: see Partial.FromRanges
 }
@@ -47,6 +48,13 @@ func (s *Store) Stat(d digest.Digest) (Info, error) {
 		return Info{}, fmt.Errorf("store: stat %s: %w", d, ErrNotFound)
 	}
 	return s.info(e), nil
+}
+
+// NameOf returns the name of the blob that has an id (blobid.Of), or "" if the store has nothing of it.
+func (s *Store) NameOf(id digest.Digest) digest.Digest {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.names[id]
 }
 
 // List describes all blobs, complete or not, sorted by digest.
@@ -86,7 +94,7 @@ func (s *Store) Usage() Usage {
 func (s *Store) info(e *entry) Info {
 	i := Info{
 		Digest: e.digest, Size: e.layout.size, PieceSize: e.layout.pieceSize, Room: e.room(), MediaType: e.mediaType,
-		Complete: e.state == stateComplete, InUse: !e.idle(), Pinned: s.isPinned(e.digest), Used: e.used,
+		Complete: e.state == stateComplete, InUse: !e.idle(), Pinned: s.isPinned(e.digest), Used: e.used, Public: e.public,
 	}
 	switch {
 	case i.Complete:

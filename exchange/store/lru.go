@@ -6,6 +6,8 @@ import (
 	"iter"
 	"slices"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/blobid"
 )
 
 // useQueue has the entries in the order of their rank (class.go), so that an eviction costs the
@@ -65,9 +67,15 @@ func (q *useQueue) moveUp(e *entry) {
 	}
 }
 
+// listEntry adds an entry to s.entries. Store.mu must be held.
+func (s *Store) listEntry(e *entry) {
+	s.entries[e.digest] = e
+	s.names[blobid.Of(e.digest)] = e.digest
+}
+
 // addEntry adds an entry to s.entries and to the queue. Store.mu must be held.
 func (s *Store) addEntry(e *entry) {
-	s.entries[e.digest] = e
+	s.listEntry(e)
 	q := &s.byUse
 	if len(q.heap) > len(s.entries)*5/4+64 {
 		q.heap = slices.DeleteFunc(q.heap, func(q queued) bool { return s.entries[q.e.digest] != q.e })

@@ -65,6 +65,7 @@ func (s *Store) begin(d digest.Digest, size, pieceSize int64, sparse, forClient 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.e.state, p.e.partial, p.e.used = stateOpen, p, s.now()
+	s.writePublicMark(p.e)                             // its journal may be new
 	if p.e.class == classCopied && s.copying[d] == 0 { // Want was called meanwhile
 		s.setClass(p.e, classWanted)
 	}

@@ -80,6 +80,7 @@ func (s *Store) partialClosed(e *entry, kept journaled, room int64) {
 	e.partial, e.state, e.journaled, e.used, e.stamped = nil, stateResumable, kept, now, now
 	s.setRoom(e, room)
 	s.setUnallocated(e, 0)
+	s.writePublicMark(e)
 }
 
 // stampPartial records the last use of a partial for the next Open. On failure the order of eviction

@@ -95,10 +95,11 @@ func (s *Store) setMediaType(d digest.Digest, mediaType string) error {
 // was before, and a lost sidecar is computed again from the store's own copy.
 func (b *Blob) mayPostponeMediaType() bool {
 	s, e := b.s, b.e
-	if e.content() != e.digest || IsFile(e.digest) || s.syncFailed.Load() {
+	if IsFile(e.digest) || s.syncFailed.Load() {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return e.mediaType == "" && !e.external && !s.isPinned(e.digest)
+	isPublicCopy := e.public && !e.external
+	return isPublicCopy && e.mediaType == "" && !s.isPinned(e.digest)
 }

@@ -104,6 +104,7 @@ func TestOnlyFirstMediaTypeOfPublicBlobIsPostponed(t *testing.T) {
 		if err := s.Put(row.d, row.before, data); err != nil {
 			t.Fatal(err)
 		}
+		s.MarkPublic(public)
 		if row.pinned {
 			mustPin(t, s, "pin", time.Time{}, row.d)
 		}
@@ -135,6 +136,7 @@ func TestPostponedMediaTypeAfterPowerLoss(t *testing.T) {
 	defer s.Close()
 	c := newClock(s)
 	d := commitBlob(t, s, data)
+	s.MarkPublic(d)
 	if err := s.Put(d, manifestType, data); err != nil {
 		t.Fatal(err)
 	}

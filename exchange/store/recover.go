@@ -141,7 +141,7 @@ func (s *Store) recoverBlob(d digest.Digest, info, meta fs.FileInfo) {
 		return
 	}
 	e := &entry{
-		digest: d, state: stateComplete, used: info.ModTime(),
+		digest: d, state: stateComplete, used: info.ModTime(), public: hasPublicMark(meta),
 		layout: pieceLayout{size: info.Size(), pieceSize: s.cfg.PieceSize(info.Size())},
 	}
 	if meta != nil {
@@ -195,7 +195,7 @@ func (s *Store) recoverPartials(a digest.Algorithm) error {
 		if info == nil || journal == nil || checkDigest(d) != nil || s.entries[d] != nil {
 			continue
 		}
-		e := &entry{digest: d, state: stateResumable, used: journal.ModTime()}
+		e := &entry{digest: d, state: stateResumable, used: journal.ModTime(), public: hasPublicMark(journal)}
 		if !s.readJournaled(e, info.Size()) {
 			continue
 		}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/blobid"
 )
 
 // OnEvict adds a function to call after a blob, complete or not, has left the store, be it
@@ -64,6 +66,7 @@ func (s *Store) removeEntry(e *entry, out *removal) {
 // forgetEntry removes an entry from s.entries, and leaves its files. Store.mu must be held.
 func (s *Store) forgetEntry(e *entry, out *removal) {
 	delete(s.entries, e.digest)
+	delete(s.names, blobid.Of(e.digest))
 	s.unsynced.remove(e)
 	delete(s.forClients, e)
 	if e.external || e.state == stateComplete || e.state == stateResumable {

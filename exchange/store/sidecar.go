@@ -111,8 +111,8 @@ func (s *Store) writeSidecar(d digest.Digest, side Outline, sync bool) error {
 // classCopied.
 const wantedMark os.FileMode = 0o200
 
-// markSidecar records in the mode of a blob's sidecar, if there is one, whether the blob is unsynced
-// and whether it is a copy. Store.mu must be held.
+// markSidecar records in the mode of a blob's sidecar, if there is one, whether the blob is unsynced,
+// a copy, or public. Store.mu must be held.
 func (s *Store) markSidecar(e *entry) {
 	mode := os.FileMode(0o400)
 	if e.class != classCopied {
@@ -120,6 +120,9 @@ func (s *Store) markSidecar(e *entry) {
 	}
 	if _, unsynced := s.unsynced.entries[e]; unsynced {
 		mode |= unsyncedMark
+	}
+	if e.public {
+		mode |= publicMark
 	}
 	_ = os.Chmod(s.paths.meta(e.digest), mode)
 }

@@ -64,9 +64,10 @@ type Store struct {
 	mu          sync.Mutex
 	closed      bool
 	entries     map[digest.Digest]*entry
-	bytes       int64          // sum of the entries' room, without external ones
-	classBytes  [classes]int64 // the same for each class
-	unallocated int64          // sum of entry.unallocated over all entries
+	names       map[digest.Digest]digest.Digest // of the entries, by their ids
+	bytes       int64                           // sum of the entries' room, without external ones
+	classBytes  [classes]int64                  // the same for each class
+	unallocated int64                           // sum of entry.unallocated over all entries
 	byUse       useQueue
 	copying     nameCounts          // calls of ExpectCopy
 	held        nameCounts          // Holds
@@ -100,7 +101,7 @@ func open(cfg Config, d disk) (*Store, error) {
 		cfg: cfg.withDefaults(), disk: d, paths: paths{cfg.Dir}, now: time.Now,
 		sums:    newSumCache(maxSumBytes),
 		hashing: make(chan struct{}, runtime.GOMAXPROCS(0)),
-		entries: make(map[digest.Digest]*entry), openedAt: time.Now(),
+		entries: make(map[digest.Digest]*entry), names: make(map[digest.Digest]digest.Digest), openedAt: time.Now(),
 		uses:      useLog{path: paths{cfg.Dir}.uses()},
 		leftovers: leftovers{entries: make(map[digest.Digest]*entry)},
 		unsynced:  unsyncedSet{entries: make(map[*entry]int64)},

@@ -86,8 +86,8 @@ func (l *useLog) restart(current func() map[digest.Digest]time.Time) {
 	}
 }
 
-// recoverUses corrects the times of last use and the classes that Open has taken from the index
-// file.
+// recoverUses corrects the times of last use, the classes and the public marks that Open has taken
+// from the index file.
 func (s *Store) recoverUses() {
 	s.uses.needed.Store(s.index.blobs > 0)
 	s.uses.replay(func(d digest.Digest, used time.Time) {
@@ -96,10 +96,16 @@ func (s *Store) recoverUses() {
 			return
 		}
 		e.used, e.stamped, e.inIndex = used, used, false
+		if e.public && e.class != classCopied {
+			return
+		}
+		meta, err := os.Stat(s.paths.meta(d))
+		if err != nil {
+			return
+		}
+		e.public = hasPublicMark(meta)
 		if e.class == classCopied {
-			if meta, err := os.Stat(s.paths.meta(d)); err == nil {
-				s.setClass(e, classOfSidecar(meta.Mode()))
-			}
+			s.setClass(e, classOfSidecar(meta.Mode()))
 		}
 	})
 }
