@@ -46,6 +46,7 @@
 //
 //	harness   starts processes, nodes, registries, file servers and clients
 //	crowd     thousands of light members, among which real nodes run
+//	formats   data directories that releases have written, and the program that makes them
 //	member    connects to nodes as if it were a node
 //	liar      a program: the member that lies
 //	distribution  a program: the registry of the samples
