@@ -54,7 +54,15 @@ type servers struct {
 }
 
 func openServers(p *process, l *listeners, f *front, ready *readiness, complete *late[*api.API], c *closers) (*servers, error) {
-	adminServer, metricsServer, err := newAdminServers(p, ready, complete)
+	token, err := api.LoadToken(p.cfg.Admin.TokenFile, inDataDir(&p.cfg, AdminTokenFile))
+	if err != nil {
+		return nil, err
+	}
+	adminListener, err := offerTokenTLS(&p.cfg, l.admin, token)
+	if err != nil {
+		return nil, err
+	}
+	adminServer, metricsServer, err := newAdminServers(p, token, ready, complete)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +73,7 @@ func openServers(p *process, l *listeners, f *front, ready *readiness, complete 
 	s.running, s.serving = errgroup.WithContext(context.Background())
 	f.conns.Apply(s.mirror)
 	s.adminConns.Apply(s.admin)
-	s.adminStopped = s.serve("admin", s.admin, l.admin)
+	s.adminStopped = s.serve("admin", s.admin, adminListener)
 	if s.metrics != nil {
 		s.serve("metrics address", s.metrics, l.metrics)
 	}

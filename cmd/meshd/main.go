@@ -37,6 +37,7 @@ type commands struct {
 	Pulls  pullsCommand  `cmd:"" group:"look" help:"Show this node's current or past pulls, and where their data came from."`
 	Peers  peersCommand  `cmd:"" group:"look" help:"List this node's peers: the other nodes of the mesh."`
 	Fleet  fleetCommand  `cmd:"" group:"look" help:"Show the health of all nodes, the registry traffic that they save, or which nodes have an image."`
+	Page   pageCommand   `cmd:"" group:"look" help:"Print a link to the node's web page that shows private images and allows changes, and serve it until Ctrl-C."`
 
 	Preheat preheatCommands `cmd:"" group:"content" help:"Make nodes fetch images before anybody pulls them."`
 	Pin     pinCommands     `cmd:"" group:"content" help:"Protect images on this node's disk from eviction."`

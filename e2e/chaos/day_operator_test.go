@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/e2e/harness"
+	"github.com/meshd-project/meshd/node/admin"
 )
 
 // operator gives commands while an episode's fault lasts.
@@ -155,11 +156,11 @@ func (s *shift) run(limit time.Duration, args []string) string {
 	e := s.e
 	ctx, cancel := context.WithCancel(e.ctx)
 	defer cancel()
-	admin := s.relay(sync.OnceFunc(func() { time.AfterFunc(limit, cancel) }))
-	defer admin.Close()
+	relay := s.relay(sync.OnceFunc(func() { time.AfterFunc(limit, cancel) }))
+	defer relay.Close()
 	var stdout, stderr strings.Builder
 	cmd := s.node.Command(ctx, e.t, args...)
-	cmd.Args = append(cmd.Args, "--admin-addr", admin.Listener.Addr().String())
+	cmd.Args = append(cmd.Args, "--admin-addr", relay.Listener.Addr().String())
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &stdout, &stderr, patience
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	what := "meshd " + strings.Join(args, " ") + " at " + s.node.Name
@@ -183,7 +184,7 @@ func (s *shift) run(limit time.Duration, args []string) string {
 // On a busy machine a command takes longer to start than to do its work, so a Ctrl-C that is timed
 // from the start would rarely reach the node.
 func (s *shift) relay(asked func()) *httptest.Server {
-	return httptest.NewServer(&httputil.ReverseProxy{
+	server := httptest.NewUnstartedServer(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			asked()
 			r.SetURL(&url.URL{Scheme: "http", Host: s.node.Admin()})
@@ -192,4 +193,13 @@ func (s *shift) relay(asked func()) *httptest.Server {
 		FlushInterval: -1,
 		ErrorLog:      log.New(io.Discard, "", 0),
 	})
+	// Commands send the token only to a listener that has it too.
+	token, _ := os.ReadFile(filepath.Join(s.node.Dir, "admin.token")) // a fault may have deleted it
+	cert, err := admin.Certificate(strings.TrimSpace(string(token)))
+	if err != nil {
+		s.e.errorf("%v", err)
+	}
+	server.Listener = admin.OfferTLS(server.Listener, cert)
+	server.Start()
+	return server
 }

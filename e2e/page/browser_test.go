@@ -18,7 +18,7 @@ type browser struct {
 }
 
 // open opens a page. The browser ends with the test.
-func open(t *testing.T, url string) browser {
+func open(t *testing.T, url string, more ...chromedp.ExecAllocatorOption) browser {
 	t.Helper()
 	harness.NeedPrograms(t, "chromium")
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
@@ -26,7 +26,7 @@ func open(t *testing.T, url string) browser {
 		chromedp.WSURLReadTimeout(harness.ClientTimeout))
 	life, end := context.WithTimeout(context.Background(), 2*harness.ClientTimeout) // actions have no limit of their own
 	t.Cleanup(end)
-	ctx, stop := chromedp.NewExecAllocator(life, options...)
+	ctx, stop := chromedp.NewExecAllocator(life, append(options, more...)...)
 	t.Cleanup(stop)
 	ctx, closeTab := chromedp.NewContext(ctx)
 	t.Cleanup(closeTab)

@@ -3,9 +3,6 @@ package page
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -14,7 +11,7 @@ import (
 )
 
 // The page follows the mesh: nodes that come and go, and a pull with its sources until the image is
-// on disk. With the token, its user removes the image and brings it back.
+// on disk. Through `meshd page`, its user removes the image and brings it back.
 func TestPageFollowsMesh(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
@@ -45,15 +42,11 @@ func TestPageFollowsMesh(t *testing.T) {
 	b.wait(t, here)
 	b.wait(t, node(2, "gone for"))
 
-	token, err := os.ReadFile(filepath.Join(n.Dir, "admin.token"))
-	harness.Must(t, err)
-	b.do(t, chromedp.SendKeys("#token", "wrong\r"))
-	b.wait(t, `document.querySelector("#error").textContent.includes("not the admin token")`)
-	b.do(t, chromedp.SendKeys("#token", strings.TrimSpace(string(token))+"\r"))
+	b.do(t, chromedp.Navigate(linkOf(t, n)))
 	b.do(t, chromedp.WaitVisible("#cache .change"), chromedp.Evaluate[chromedp.Void](`window.confirm = () => true; document.querySelector("#cache .change").click()`))
 	b.wait(t, `!document.querySelector("#cache").textContent.includes("library/page")`)
 	b.do(t, chromedp.SetValue("#scope", "here"), chromedp.SendKeys("#image", "page\r"))
 	b.wait(t, `/library.page.*100 %.*succeeded/s.test(document.querySelector("#preheats").textContent)`)
-	b.do(t, chromedp.SendKeys("#forget", "\r"), chromedp.Reload())
+	b.do(t, chromedp.Navigate("http://"+n.Admin()))
 	b.wait(t, here+` && getComputedStyle(document.querySelector("#cache .change")).display == "none"`)
 }

@@ -35,6 +35,12 @@
 // token, and requests that the browser marks as cross-origin are refused with 403 even with the
 // token (http.CrossOriginProtection).
 //
+// # Who listens
+//
+// While a node is stopped, any user can take its port. So a client must know the listener before
+// it sends the token. Unless the operator gives a certificate, the server offers TLS beside plain
+// HTTP (listener.go), with a certificate that is derived from the token (certificate.go).
+//
 // # Bodies and errors
 //
 // Answers are JSON, except for probes and metrics. The body of a request is one JSON value of at

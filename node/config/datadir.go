@@ -29,6 +29,7 @@ const (
 	RevokedFile    = "revoked"     // the operator's signed list of revoked peers, mode 0600
 	EvidenceDir    = "evidence"    // proofs that peers sent wrong data, at most 256 files
 	AdminTokenFile = "admin.token" // the node's own admin token, made if the operator gives none, mode 0600
+	AdminCertFile  = "admin.crt"   // the certificate of the admin token, PEM; written at each start without --admin-cert
 )
 
 func defaultDataDir() string {

@@ -1,6 +1,8 @@
 // Package page is the page that the admin address shows in a browser: the mesh, pulls, images and
-// checks. It consists of three files without any data. Its script asks the admin API, with the token
-// that the user types in.
+// checks. It consists of three files without any data. Its script asks the admin API.
+//
+// Any user can serve a page at the address of a stopped node, so the page takes the admin token only
+// over HTTPS. Elsewhere a Relay adds the token.
 package page
 
 import (

@@ -89,6 +89,19 @@ const median = (list) => [...list].sort((a, b) => a - b)[Math.floor(list.length 
 
 const silent = "The node does not answer.";
 
+/**
+ * Whether the page may have the admin token. Without a certificate, the next request may go to any
+ * program that has taken the port, and that program's pages can read what this one has stored.
+ * @type {boolean}
+ */
+const takesToken = location.protocol === "https:";
+if (!takesToken) sessionStorage.removeItem("token");
+
+/** @type {string} */
+const tokenAdvice = takesToken
+  ? "This needs the admin token: it is in DATA-DIR/admin.token, or in the file of --admin-token-file."
+  : "This needs the admin token: run sudo meshd page, and open the link that it prints.";
+
 async function ask(path, method = "GET", body) {
   const headers = {}, token = sessionStorage.getItem("token");
   if (token) headers.Authorization = `Bearer ${token}`;
@@ -102,7 +115,7 @@ async function ask(path, method = "GET", body) {
   if (!answer.ok) {
     let why = text;
     try { why = JSON.parse(text).error; } catch { /* no JSON */ }
-    throw new Error(answer.status === 401 ? "This needs the admin token: it is in DATA-DIR/admin.token, or in the file of --admin-token-file." : why);
+    throw new Error(answer.status === 401 ? tokenAdvice : why);
   }
   return text ? JSON.parse(text) : undefined;
 }
@@ -130,7 +143,7 @@ function every(seconds, what, refresh) {
     clearTimeout(retry);
     try { await refresh(); report(what); } catch (error) {
       report(what, error);
-      if (error.message === silent) retry = setTimeout(run, 2000);
+      if (error.message.startsWith(silent)) retry = setTimeout(run, 2000);
     }
     running = false;
     if (again) run();
@@ -483,6 +496,10 @@ function useToken(token) {
 }
 
 // Start.
+
+byId("read-only").hidden = takesToken;
+byId("login").hidden = !takesToken;
+byId("forget").hidden = !takesToken;
 
 every(300, "access", refreshAccess);
 const reloadPast = every(60, "past", refreshPast);

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -10,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -33,8 +31,8 @@ const (
 
 // Config says how to reach a node.
 type Config struct {
-	// Addr is HOST:PORT, https://HOST:PORT or unix:PATH. TLS is used unless HOST is loopback, and
-	// always if CA is set, so that the token never crosses a network in the clear.
+	// Addr is HOST:PORT, https://HOST:PORT or unix:PATH. The node needs a certificate of an
+	// authority unless HOST is loopback, and always with https or CA.
 	Addr string
 	// TokenFile is the file with the token. "": try OwnToken.
 	TokenFile string
@@ -45,48 +43,63 @@ type Config struct {
 	CA string
 }
 
+// addressKind says how a client knows who listens at the address.
+type addressKind int
+
+const (
+	// loopback is a port that any user can take. The node proves that it has the token.
+	loopback addressKind = iota
+	// socket is like loopback, but the node may accept changes without a token.
+	socket
+	// certified is an address with the operator's certificate, which an authority has signed.
+	certified
+)
+
 // Client sends requests to one node.
 type Client struct {
-	addr  string // as in Config
-	base  string // URL without path
-	token string
-	hint  string // what the user should do if the node answers with 401
-	http  *http.Client
+	addr      string // as in Config
+	host      string // in URLs
+	kind      addressKind
+	token     string
+	hint      string          // what the user should do if the node answers with 401
+	transport *http.Transport // has no TLSClientConfig if no listener can prove who it is
 }
 
 // New returns a client. It does not connect yet.
 func New(c Config) (*Client, error) {
-	cl := &Client{addr: c.Addr, hint: "give --admin-token-file"}
-	if err := cl.findToken(c); err != nil {
-		return nil, err
-	}
 	t := &http.Transport{DisableCompression: true, IdleConnTimeout: time.Second, MaxIdleConnsPerHost: 1}
-	cl.http = &http.Client{
-		Transport:     t,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	cl := &Client{addr: c.Addr, hint: "give --admin-token-file", transport: t}
 	if path, ok := strings.CutPrefix(c.Addr, "unix:"); ok {
-		cl.base = "http://localhost"
+		cl.host = "localhost"
+		cl.kind = socket
 		t.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			var d net.Dialer
 			return d.DialContext(ctx, "unix", path)
 		}
-		return cl, nil
+	} else {
+		addr, secure := strings.CutPrefix(c.Addr, "https://")
+		host, _, err := net.SplitHostPort(addr)
+		if u, bad := url.Parse("http://" + addr); err != nil || bad != nil || u.Host != addr {
+			return nil, errors.New("--admin-addr is not HOST:PORT, https://HOST:PORT or unix:PATH")
+		}
+		cl.host = addr
+		here := host == "localhost" || net.ParseIP(host).IsLoopback()
+		if !here || secure || c.CA != "" {
+			cl.kind = certified
+		}
+		if !here {
+			c.OwnToken = "" // a node on the network always has the operator's token
+		}
 	}
-	addr, secure := strings.CutPrefix(c.Addr, "https://")
-	host, _, err := net.SplitHostPort(addr)
-	if u, bad := url.Parse("http://" + addr); err != nil || bad != nil || u.Host != addr {
-		return nil, errors.New("--admin-addr is not HOST:PORT, https://HOST:PORT or unix:PATH")
-	}
-	ip := net.ParseIP(host)
-	here := host == "localhost" || ip != nil && ip.IsLoopback()
-	if !here || secure || c.CA != "" {
-		cl.base = "https://" + addr
+	err := cl.findToken(c)
+	switch {
+	case err != nil:
+	case cl.kind == certified:
 		t.TLSClientConfig, err = tlsConfig(c.CA)
-		return cl, err
+	case cl.token != "":
+		t.TLSClientConfig, err = trustToken(cl.token)
 	}
-	cl.base = "http://" + addr
-	return cl, nil
+	return cl, err
 }
 
 // findToken reads the configured token, or else the node's own if this user can read it.
@@ -195,27 +208,6 @@ func (c *Client) Stream(ctx context.Context, path string, in any, header http.He
 	return c.send(ctx, http.MethodPost, path, in, header)
 }
 
-func (c *Client) send(ctx context.Context, method, path string, in any, header http.Header) (*http.Response, error) {
-	var body bytes.Buffer
-	if in != nil {
-		if err := json.NewEncoder(&body).Encode(in); err != nil {
-			return nil, fmt.Errorf("%s %s: %w", method, path, err)
-		}
-	}
-	req, err := http.NewRequestWithContext(ctx, method, c.base+path, &body)
-	if err != nil {
-		return nil, err
-	}
-	maps.Copy(req.Header, header)
-	if in != nil {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	if c.token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.token)
-	}
-	return c.http.Do(req)
-}
-
 // apiError turns an error response of the node into an *admin.Error. For a 401 it says which token
 // to give.
 func (c *Client) apiError(resp *http.Response, body []byte) error {
@@ -225,6 +217,9 @@ func (c *Client) apiError(resp *http.Response, body []byte) error {
 	}
 	if resp.StatusCode == http.StatusUnauthorized {
 		told.Error = "the node wants its admin token: " + c.hint
+		if c.kind != certified && c.token != "" {
+			told.Error += ". If the token is right, another program has the node's address, or the node needs a restart after an upgrade"
+		}
 	}
 	e := admin.Errorf(resp.StatusCode, "%s", told.Error)
 	e.RetryAfter = retryafter.Parse(resp.Header.Get("Retry-After"), time.Now())

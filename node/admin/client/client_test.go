@@ -48,13 +48,6 @@ func file(t *testing.T, name, text string) string {
 	return path
 }
 
-func serve(t *testing.T, g admin.Guard) *httptest.Server {
-	t.Helper()
-	s := httptest.NewServer(admin.New(g, routes))
-	t.Cleanup(s.Close)
-	return s
-}
-
 func TestLoopback(t *testing.T) {
 	s := serve(t, admin.Guard{Token: token, OpenRead: true})
 	addr := strings.TrimPrefix(s.URL, "http://")
@@ -153,14 +146,16 @@ func TestForbiddenSocketIsExplained(t *testing.T) {
 	}
 }
 
-func TestTokenIsSentOnlyOverTLSOrLoopback(t *testing.T) {
-	for addr, base := range map[string]string{
-		"127.0.0.1:1": "http://127.0.0.1:1", "localhost:1": "http://localhost:1", "[::1]:1": "http://[::1]:1",
-		"10.0.0.1:1": "https://10.0.0.1:1", "host:1": "https://host:1", "https://127.0.0.1:1": "https://127.0.0.1:1",
-		"": "", "host": "", "http://host:1": "", "host:1/x": "", "u@host:1": "", "https://host:1?x": "", "ho st:1": "",
+func TestOnlyLoopbackNeedsNoAuthority(t *testing.T) {
+	const invalid = addressKind(-1)
+	for addr, kind := range map[string]addressKind{
+		"127.0.0.1:1": loopback, "localhost:1": loopback, "[::1]:1": loopback,
+		"10.0.0.1:1": certified, "host:1": certified, "https://127.0.0.1:1": certified,
+		"": invalid, "host": invalid, "http://host:1": invalid, "host:1/x": invalid, "u@host:1": invalid,
+		"https://host:1?x": invalid, "ho st:1": invalid,
 	} {
 		c, err := New(Config{Addr: addr})
-		if (err != nil) != (base == "") || err == nil && c.base != base {
+		if (err != nil) != (kind == invalid) || err == nil && c.kind != kind {
 			t.Errorf("%q: %+v, %v", addr, c, err)
 		}
 	}
