@@ -5,7 +5,7 @@
 //
 // Some rules are in this package, so no simulation runs them: whether a mirror is asked first
 // (mirrors.go), whose credentials are used (origins.go, seeds.go, limitedseed.go), whether ranges are
-// a download or a retry (leftovers.go, retries.go), and who gets room on the disk (prefetch.go,
+// a download or a repeat (leftovers.go, rangelog.go), and who gets room on the disk (prefetch.go,
 // giveway.go).
 //
 // Exchange hands the core's actions to four parts, none of which knows the Exchange. downloads and
@@ -91,7 +91,7 @@
 //	partials.go     tell the core what the store has; peers get the pieces of partial blobs
 //	leftovers.go    a pull of the whole blob reads again what ranges have left
 //	compare.go      check a partial blob against the verified copy of a peer
-//	retries.go      whether a range is a client's retry; reread.go: serve that from the origin
+//	rangelog.go     which unverified bytes this host requests again; reread.go: get them from the origin
 //	mirrors.go      when the registry is asked before the host's mirrors
 //	window.go       the disk refuses a blob: its pieces go through memory to the readers
 //	giveway.go      a blob leaves the disk while it is read, because its client needs the room
@@ -159,7 +159,7 @@
 // Leftovers are pieces of a blob that no node is about to verify as a whole. Readers of ranges get
 // them. A pull of the whole blob keeps the leftovers of an interrupted pull on its own node, and
 // takes other leftovers only if it has no other source (leftovers.go, here and in the core). A
-// client that repeats a range gets it from the origin (reread.go).
+// host that requests such bytes again gets them from the origin, until two reads agree (reread.go).
 //
 // A file has no digest. Its pieces are trusted on their attested hashes, and Config.Seal finds out
 // whether nodes have different bytes under one name. That is treated like a digest mismatch.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -63,10 +64,11 @@ type Exchange struct {
 
 	// compared has the partial blobs that were compared with a verified copy, and how many bytes
 	// each had then (compare.go).
-	compared      *lru.Cache[digest.Digest, int64]
-	comparisons   *semaphore.Weighted
-	rangeLogs     *lru.Cache[digest.Digest, *rangeLog] // the ranges that clients have got of each blob (retries.go)
-	failedRereads recent[string]                       // by registry (reread.go)
+	compared    *lru.Cache[digest.Digest, int64]
+	comparisons *semaphore.Weighted
+
+	rangeLogs   *rangeLogs
+	lateOrigins sync.Map // has each registry that is late with repeated bytes (reread.go)
 
 	readInRanges *lru.Cache[digest.Digest, swarm.Bitmap] // pieces that clients have asked for (leftovers.go)
 
@@ -125,7 +127,6 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 		comparisons:  semaphore.NewWeighted(maxComparisons),
 	}
 	x.rangeLogs = lrucache.New[digest.Digest, *rangeLog](maxRangeLogs)
-	x.failedRereads = newRecent[string](maxRangeLogs, rereadPause)
 	x.pulls.traces = cfg.Traces
 	x.transfers = transfers{workers: &x.workers, byKey: make(map[any]transfer)}
 	x.mirrors = newMirrorNotes(cfg, &x.pulls)
@@ -162,7 +163,7 @@ func (x *Exchange) connectParts(o Origin, n notary) {
 	x.downloads = &downloads{intake: in, self: x.self, peers: x.peers, port: x.port, quarantine: &x.quarantine}
 	x.uploads = &uploads{inbox: x.inbox, storage: x.storage, pulls: &x.pulls, peers: x.peers, notary: n, traces: cfg.Traces}
 	x.originReads = &originReads{
-		intake: in, origin: o, notary: n, mirrors: x.mirrors,
+		intake: in, origin: o, notary: n, mirrors: x.mirrors, rangeLogs: x.rangeLogs,
 		seed: cfg.Seed, logins: cfg.SeedLogins, tunnelled: cfg.Tunnelled, headBlob: cfg.HeadBlob,
 	}
 }

@@ -57,6 +57,8 @@ type originReads struct {
 	mirrors *mirrorNotes
 	order   readorder.Queues
 
+	rangeLogs *rangeLogs
+
 	// From Config.
 	seed      bool
 	logins    SeedLogins
@@ -318,6 +320,7 @@ func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.
 			return ctx.Err()
 		}
 		f.reason = f.reasonFor(i)
+		f.logNewRead(i)
 		f.progress.begin(0)
 		if _, n := f.layout.Span(i); slow {
 			body.expect(n)

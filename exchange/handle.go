@@ -10,7 +10,7 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/internal/byterange"
 )
 
 // Handle is an open blob. Its size is known, and its bytes are on disk or on their way. The blob is
@@ -25,6 +25,9 @@ type Handle struct {
 	delivery   *Delivery     // nil if nobody wants to know
 	prefetched *pieces       // who sent the pieces that Prefetch has brought, or nil
 	waited     time.Duration // until bytes could be expected; the first reader reports it
+
+	log     *rangeLog     // nil unless the client wants a part of a blob that is on its way
+	repeats byterange.Set // unverified bytes that this host had got before, and requests again
 
 	last  *Reader                     // of WriteRange
 	ahead []pieceRun                  // of the ranges that the client has yet to read, if there are several
@@ -96,9 +99,7 @@ func (h *Handle) Reader(off, n int64) (*Reader, error) {
 		r.cautiousUntil = time.Now().Add(h.caution(r) - h.waited)
 		r.waited(h.waited)
 		h.waited = 0
-		if h.want.Kind == fetch.Layer && !h.want.OriginDown { // clients of files check no ranges
-			r.origin = h.want.origin()
-		}
+		r.origin, r.log, r.repeats = h.want.origin(), h.log, h.repeats
 		r.register()
 		h.dropPlaceholder()
 	}

@@ -188,6 +188,7 @@ func (x *Exchange) join(w demand) (*Handle, error) {
 	if w.purpose == toRead && w.coversBlob() && !x.rangeLogs.Contains(w.Digest) {
 		p.requestedWhole.Store(true)
 	}
+	h.findRepeats()
 	origin := w.origin()
 	if !origin.Zero() {
 		p.origins.add(origin, w.Kind, w.Authorization)

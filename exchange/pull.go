@@ -45,7 +45,7 @@ type pull struct {
 	oversized bool
 
 	// requestedWhole is true if a client has requested the whole blob before any client had read a part
-	// of it (reread.go).
+	// of it (rangelog.go).
 	requestedWhole atomic.Bool
 
 	originAsked   atomic.Pointer[time.Time] // when the origin was first asked (waits.go)

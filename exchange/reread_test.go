@@ -55,6 +55,8 @@ func TestRetryGetsTheRightRange(t *testing.T) {
 	}{
 		"lazy":                     {first: lazy, retry: lazy},
 		"lazy, through a seed":     {first: lazy, retry: lazy, seed: true},
+		"lazy, a day later":        {first: lazy, retry: lazy, pause: 24 * time.Hour},
+		"lazy, in a longer range":  {first: lazy, retry: rangeClient{badByte - 5, badByte + 900_000, size, 1}},
 		"resumed, minutes later":   {first: resumed, retry: resumed, pause: 3 * time.Minute},
 		"parallel":                 {first: parallel, retry: parallel},
 		"parallel, through a seed": {first: parallel, retry: parallel, seed: true},
@@ -135,8 +137,10 @@ func TestRepeatedRangeInAnOutage(t *testing.T) {
 				for range 3 {
 					n.pullPart(t, data, d, 0, 1<<20, true)
 				}
+				took := time.Since(began)
+				time.Sleep(lateRereadTimeout) // on the virtual clock
 				synctest.Wait()
-				if took := time.Since(began); took > 2*time.Second || o.open.Load() != 0 {
+				if took > 2*time.Second || o.open.Load() != 0 {
 					t.Errorf("three reads took %v on the virtual clock, %d responses are open", took, o.open.Load())
 				}
 			})
@@ -160,8 +164,9 @@ func TestBadResponseToARepeatedRangeChangesNothing(t *testing.T) {
 	})
 }
 
-func TestRepeatsAtOnceShareOneRead(t *testing.T) {
-	for kind, again := range map[fetch.Kind]int64{fetch.Layer: 10, fetch.File: 0} {
+// Clients that ask at the same time repeat nothing. One read again settles it for later ones.
+func TestOnlyLaterRequestsAreRepeats(t *testing.T) {
+	for _, kind := range []fetch.Kind{fetch.Layer, fetch.File} {
 		synctest.Test(t, func(t *testing.T) {
 			data, d := content(2<<20, 114)
 			o := newOrigin(data)
@@ -169,7 +174,7 @@ func TestRepeatsAtOnceShareOneRead(t *testing.T) {
 			n := simulatedMesh(t, nodeConfig{origin: o})[0]
 			w := wantPart(d, len(data), 100, 10)
 			w.Kind = kind
-			for _, clients := range []int{1, 8} {
+			for _, clients := range []int{8, 1, 8} {
 				var reads sync.WaitGroup
 				for range clients {
 					reads.Go(func() {
@@ -181,9 +186,63 @@ func TestRepeatsAtOnceShareOneRead(t *testing.T) {
 				reads.Wait()
 				time.Sleep(time.Second) // on the virtual clock, for the rest of the piece
 			}
-			if sent := o.sent.Load(); sent != swarm.MinPieceSize+again {
+			if sent := o.sent.Load(); sent != swarm.MinPieceSize+10 {
 				t.Errorf("kind %d: the origin sent %d bytes", kind, sent)
 			}
+		})
+	}
+}
+
+func TestNothingBetweenTwoTriesKeepsABadRange(t *testing.T) {
+	data, d := content(3<<20, 117)
+	lazy := rangeClient{badByte, badByte + 10, 10, 1}
+	for name, between := range map[string]func(*testing.T, *node, *fakeOrigin){
+		"many other ranges": func(t *testing.T, n *node, _ *fakeOrigin) {
+			for i := range int64(maxRuns + 10) {
+				n.pullPart(t, data, d, 2<<20+20*i, 10, true)
+			}
+		},
+		"the node forgets, as in a restart": func(_ *testing.T, n *node, _ *fakeOrigin) {
+			time.Sleep(time.Hour)
+			n.rangeLogs.Purge()
+		},
+		"the pieces are evicted, and a peer has the bad one": func(t *testing.T, n *node, _ *fakeOrigin) {
+			time.Sleep(time.Hour)
+			if err := n.st.Delete(d); err != nil {
+				t.Fatal(err)
+			}
+		},
+		"a try in an outage": func(_ *testing.T, n *node, o *fakeOrigin) {
+			o.fail = io.ErrClosedPipe
+			lazy.try(n, data)
+			o.fail = nil
+		},
+		"a try for which the origin is too slow": func(_ *testing.T, n *node, o *fakeOrigin) {
+			o.slow = 2 * rereadTimeout
+			lazy.try(n, data)
+			time.Sleep(lateRereadTimeout)
+			if info, _ := n.st.Stat(d); info.Have > 0 {
+				t.Error("the bad piece is still stored")
+			}
+			o.slow = 0
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOrigin(data)
+				o.badAt = badByte
+				nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: o})
+				if lazy.try(nodes[1], data) || lazy.try(nodes[0], data) {
+					t.Fatal("the bad range did not reach both hosts")
+				}
+				synctest.Wait()
+				between(t, nodes[0], o)
+				for try := range 2 {
+					if !lazy.try(nodes[0], data) {
+						t.Errorf("retry %d is wrong too", try+1)
+					}
+				}
+			})
 		})
 	}
 }

@@ -32,22 +32,6 @@ func (s *blobState) isResumed() bool {
 	return false
 }
 
-// storesUnverified reports whether the file has all bytes from off up to end while the blob is not
-// yet verified. It returns false for an empty range.
-func (s *blobState) storesUnverified(off, end int64) (restarts int, stored bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if off >= end || s.phase != filling || s.pieceStore.refusal() != nil {
-		return 0, false
-	}
-	for i := s.pieces.layout.Piece(off); i <= s.pieces.layout.Piece(end-1); i++ {
-		if !s.pieces.have.Has(i) {
-			return 0, false
-		}
-	}
-	return s.restarts, true
-}
-
 // markStale notes which pieces the core fetches again.
 func (s *blobState) markStale(stale swarm.Bitmap) {
 	s.mu.Lock()

@@ -154,6 +154,13 @@ func (s *blobState) openPiece(i swarm.PieceIndex) *localPiece {
 	return piece
 }
 
+// has reports whether piece i is here.
+func (s *blobState) has(i swarm.PieceIndex) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pieces.have.Has(i)
+}
+
 // held returns which pieces are here.
 func (s *blobState) held() swarm.Bitmap {
 	s.mu.Lock()

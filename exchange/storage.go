@@ -53,7 +53,7 @@ func (x *Exchange) openBlob(a swarm.OpenBlob) {
 		}
 		x.storage.disk.recovered(true)
 		if have.Count() == 0 {
-			x.rangeLogs.Remove(p.digest)
+			x.forgetConfirmed(p.digest)
 		}
 		if a.Sparse { // its pull may last for hours
 			x.provideLater(p.digest)

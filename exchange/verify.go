@@ -129,7 +129,7 @@ func (x *Exchange) discard(d digest.Digest) {
 	}
 	x.mirrors.blame(p) // the size may have been wrong
 	p.state.discard(end)
-	x.rangeLogs.Remove(d)
+	x.forgetConfirmed(d)
 	x.storage.storeTask(p, func() {
 		if err := p.resetPartial(); err != nil {
 			x.storage.storeFailed(p, fmt.Errorf("drop pieces of %s: %w", d, err))

@@ -67,7 +67,7 @@ func TestLaterPartsOfADownloadAreNoRetries(t *testing.T) {
 }
 
 func TestRetryBesideAWholeDownloadGetsTheRightRange(t *testing.T) {
-	const size, off = firstRun + maxLazyRead, firstRun // the rest is too long for a lazy read
+	const size, off = firstRun + 8<<20, firstRun
 	data, d := content(size, 116)
 	synctest.Test(t, func(t *testing.T) {
 		o := newOrigin(data)
