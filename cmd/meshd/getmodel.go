@@ -61,7 +61,7 @@ func (g *getCommand) modelTarget(url string) (dir, shown string) {
 func (g *getCommand) model(url, target, token string, events io.Writer, client *file.Client, note func(string)) *get.Model {
 	m := &get.Model{
 		Name: strings.TrimPrefix(url, modelScheme), Files: preheat.Patterns{Include: g.Include, Exclude: g.Exclude}, Target: target, Node: g.MirrorAddr, Token: token,
-		Client: client, Limit: g.limiter(), Note: note,
+		Client: client, Limit: g.limiter(), MakeRoom: g.MakeRoom, Note: note,
 		Progress: func(name string) get.Progress { return get.NewProgress(events, g.JSON, name) },
 	}
 	if g.Alone {

@@ -188,9 +188,22 @@ func TestFailedUpdateKeepsOldModel(t *testing.T) {
 	m.expect("config.json=1 onnx=mine x/a=a1 z=z1")
 }
 
-func TestUpdateOnFullDisk(t *testing.T) {
+func TestOldModelStaysIfBothDoNotFit(t *testing.T) {
+	const one = "a.bin=a1 config.json=1 old.bin=o1"
+	m := newTestModel(t, one)
+	must(t, m.Run(t.Context()))
+	m.free = func() int64 { return 0 }
+	m.push("a.bin=a2 config.json=1 z.bin=z2")
+	if err := m.Run(t.Context()); code(err) != ExitDisk || !strings.Contains(err.Error(), "--make-room") {
+		t.Error(err)
+	}
+	m.expect(one)
+}
+
+func TestUpdateMakesRoomOnRequest(t *testing.T) {
 	const one, two = "a.bin=a1 config.json=1 old.bin=o1", "a.bin=a2 config.json=1 z.bin=z2"
 	m := newTestModel(t, one)
+	m.MakeRoom = true
 	must(t, m.Run(t.Context()))
 	m.free = func() int64 { return 0 }
 	m.push(two + " more.bin=m2")

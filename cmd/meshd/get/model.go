@@ -30,6 +30,8 @@ type Model struct {
 	Token  string // for private and gated repositories; "" if there is none
 	Client *file.Client
 	Limit  *rate.Limiter // nil: no limit
+	// MakeRoom allows deleting the old files first, if both revisions do not fit on the disk.
+	MakeRoom bool
 	// Progress returns what shows the download of one file.
 	Progress func(name string) Progress
 	Note     func(s string)

@@ -13,7 +13,7 @@ import (
 )
 
 // checkRoom returns an error if the missing files do not fit on the disk. tight is true if they fit
-// only after the old files are deleted.
+// only after the old files are deleted, and MakeRoom allows that.
 func (m *Model) checkRoom(d *folder, s *stage, missing []hub.Listed, stale []string) (tight bool, err error) {
 	free := s.free()
 	if m.free != nil {
@@ -29,11 +29,18 @@ func (m *Model) checkRoom(d *folder, s *stage, missing []hub.Listed, stale []str
 	for _, name := range replaced(missing, stale) {
 		old += s.usedBy(d.path(name))
 	}
-	if need-old > free {
-		err := fmt.Errorf("%w: %s needs %s, and %s are free", syscall.ENOSPC, d.dir, units.Rounded(need-old), units.Rounded(free))
-		return false, &Error{Code: ExitDisk, Err: err}
+	fitsAlone := need-old <= free
+	if m.MakeRoom {
+		if fitsAlone {
+			return true, nil
+		}
+		need -= old
 	}
-	return true, nil
+	err = fmt.Errorf("%w: %s needs %s, and %s are free", syscall.ENOSPC, d.dir, units.Rounded(need), units.Rounded(free))
+	if fitsAlone {
+		err = fmt.Errorf("%w; the old files are kept, unless --make-room allows deleting them first", err)
+	}
+	return false, &Error{Code: ExitDisk, Err: err}
 }
 
 // inBlocks rounds a size up to the usual block size.
