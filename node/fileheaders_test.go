@@ -69,7 +69,7 @@ func TestFileKeepsItsHeaders(t *testing.T) {
 func TestUnpackedCopyIsNotCalledCompressed(t *testing.T) {
 	s := newFileSite(t, 1000)
 	s.serveWith(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/packed" {
+		if r.URL.RawQuery != "packed" {
 			s.ServeHTTP(w, r)
 			return
 		}
@@ -78,11 +78,11 @@ func TestUnpackedCopyIsNotCalledCompressed(t *testing.T) {
 	})
 	_, a, _ := startFileMesh(t, s, false)
 	d := digest.FromBytes(s.data)
-	for _, path := range []string{"/f", "/packed"} {
-		resp, body, err := a.getFile(t, "GET", s.URL+path, gateway.DigestHeader, d.String())
+	for _, path := range []string{"/f", "/f?packed"} {
+		resp, body, err := a.getFile(t, "GET", s.URL+path, gateway.DigestHeader, d.String(), gateway.FilterHeader, "packed")
 		if err != nil || !bytes.Equal(body, s.data) || resp.Header.Get("Content-Encoding") != "" {
 			t.Fatalf("%s: %v, %v", path, resp, err)
 		}
-		eventually(t, "the file on disk", func() bool { return a.disk.has(d) })
+		eventually(t, "the file on disk", func() bool { return a.completeBlobs() == 1 })
 	}
 }

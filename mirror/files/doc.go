@@ -24,8 +24,9 @@
 //
 // # Names
 //
-// A version of a file is named by its URL, validators and length (file.Identity, store.File), or
-// by its sha256 digest if the client requests one. Files are streamed from the origin and not
+// A version of a file is named by its URL, validators and length (file.Identity, store.File). If
+// the client or the server's headers give a sha256 digest, the name consists of the URL and that
+// digest (registryOf, store.Scoped), so that a digest alone gives nobody a file. Files are streamed from the origin and not
 // shared if they are empty, and if the store has no room. Nor is a file without a digest shared if
 // it has no strong validator, or if its server means it for one caller (file.Audience).
 //

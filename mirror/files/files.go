@@ -164,6 +164,7 @@ func (f *Files) Stat(ctx context.Context, a gateway.Request) (gateway.File, erro
 		return nil, clientError(err)
 	}
 	v.source.version = v.info.Version
+	v.source.personal = v.info.Personal
 	if err := v.setName(a.Digest); err != nil {
 		return nil, err
 	}

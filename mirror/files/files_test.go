@@ -332,7 +332,7 @@ func TestFileWithDigest(t *testing.T) {
 		return got.(*fileVersion), nil
 	}
 	public, err := stat(gateway.Request{URL: s.URL, Digest: d.String()})
-	if err != nil || public.name != d || public.origin.Registry != Registry {
+	if err != nil || public.name == d || !IsRegistry(public.origin.Registry) {
 		t.Errorf("%+v, %v", public, err)
 	}
 	private, err := stat(gateway.Request{URL: s.URL, Digest: d.String(), Header: http.Header{"A": {"b"}}})
@@ -342,6 +342,24 @@ func TestFileWithDigest(t *testing.T) {
 	other, err := stat(gateway.Request{URL: s.URL, Digest: d.String(), Header: http.Header{"A": {"c"}}})
 	if err != nil || other.name == private.name {
 		t.Errorf("same name %s for other headers, %v", other.name, err)
+	}
+	for path, same := range map[string]bool{
+		"/?X-Amz-Signature=1&X-Amz-Date=2": true,
+		"/?sig=1&se=2":                     true,
+		"/other":                           false,
+		"/?se=2":                           false,
+		"/?sig=1&id=2":                     false,
+	} {
+		v, err := stat(gateway.Request{URL: s.URL + path, Digest: d.String(), Extent: gateway.HeaderOnly})
+		if err != nil || (v.name == public.name) != same {
+			t.Errorf("%s: %+v, %v", path, v, err)
+		}
+	}
+	seed := newFiles(t, strings.TrimPrefix(s.URL, "http://"))
+	for path, right := range map[string]bool{"/": true, "/other": false} {
+		if _, err := seed.checkLocation(public.name, location{URL: s.URL + path}); (err == nil) != right {
+			t.Errorf("location %s: %v", path, err)
+		}
 	}
 	for _, bad := range []string{"x", "sha256:x", "md5:d41d8cd98f00b204e9800998ecf8427e", store.File(nil).String()} {
 		var e *gateway.Error

@@ -23,8 +23,7 @@ import (
 )
 
 // Registry is the registry name that messages between nodes use for the origins of files. No host
-// can have this name (RFC 6761). Private files with a digest have a name below it, like private
-// blobs of a registry.
+// can have this name (RFC 6761). Files with a digest have a name below it (registryOf).
 const Registry = "file.invalid"
 
 // IsRegistry reports whether a registry name is Registry or below it, so that it means files.

@@ -18,16 +18,17 @@ import (
 // source says which version of a file this node reads, from which URL, with which headers and by
 // which HTTP client.
 type source struct {
-	client  *file.Client // enforces the rules that apply to the request
-	request file.Request
-	version file.Version
-	early   *earlyBody    // the answer to a signed URL, which may expire; nil for other URLs
-	ranges  bool          // the client reads ranges, so the mesh does so too, even with a signed URL
-	hub     bool          // the file is at the hub: its URL names one content for ever
-	at      *url.URL      // where the hub has redirected to; nil if that is unknown
-	spare   *spareRequest // nil unless a client with a token is reading a public file of the hub
-	git     gitName       // zero unless it is a small file of the hub
-	begun   *atomic.Bool  // the hub has sent a part of the file, or no client waits for it
+	client   *file.Client // enforces the rules that apply to the request
+	request  file.Request
+	version  file.Version
+	early    *earlyBody    // the answer to a signed URL, which may expire; nil for other URLs
+	ranges   bool          // the client reads ranges, so the mesh does so too, even with a signed URL
+	personal bool          // the server means the file for this caller, so a seed might get another
+	hub      bool          // the file is at the hub: its URL names one content for ever
+	at       *url.URL      // where the hub has redirected to; nil if that is unknown
+	spare    *spareRequest // nil unless a client with a token is reading a public file of the hub
+	git      gitName       // zero unless it is a small file of the hub
+	begun    *atomic.Bool  // the hub has sent a part of the file, or no client waits for it
 }
 
 // read reads n bytes of the file for the mesh, starting at off. A negative n means to the end.
@@ -159,7 +160,7 @@ func (f *Files) isShared(name digest.Digest, src source) bool {
 		_, private := store.Content(name)
 		return !private && !store.IsFile(name)
 	}
-	return !src.request.Private() && f.cfg.Allow.Allow(src.request.URL)
+	return !src.request.Private() && !src.personal && f.cfg.Allow.Allow(src.request.URL)
 }
 
 // findSource returns the source of a file. If this node does not know it, it asks the node that o
@@ -168,7 +169,7 @@ func (f *Files) findSource(ctx context.Context, o swarm.OriginRef, name digest.D
 	if src, ok := f.sources.Get(name); ok {
 		return src, nil
 	}
-	if _, private := store.Content(name); private || !f.Listed(o.Registry) {
+	if o.Registry == privateHub || !f.Listed(o.Registry) {
 		return source{}, errUnknownFile
 	}
 	id, err := sourceNode(o)
@@ -196,7 +197,7 @@ func (f *Files) checkLocation(name digest.Digest, loc location) (source, error) 
 		return source{}, err
 	}
 	v := file.Version{ETag: loc.ETag, Modified: loc.Modified, Size: loc.Size}
-	if f.cfg.Hub.has(r) && !store.IsFile(name) {
+	if f.cfg.Hub.has(r) && !store.IsFile(name) && !f.isAt(name, r, v) {
 		return source{client: f.hubClient, request: r, version: file.Version{Size: loc.Size}, hub: true}, nil
 	}
 	r.Hosts = f.cfg.Allow
@@ -207,10 +208,20 @@ func (f *Files) checkLocation(name digest.Digest, loc location) (source, error) 
 		return source{}, fmt.Errorf("%s: %w", r, file.ErrRefused)
 	case v.Check() != nil:
 		return source{}, fmt.Errorf("%w: %w", errUnknownFile, v.Check())
-	case store.IsFile(name) && (!v.Strong() || store.File(r.Identity(v, f.hasher)) != name):
+	case !f.isAt(name, r, v):
 		return source{}, fmt.Errorf("%s: %w: the location is of another file", r, errUnknownFile)
 	}
 	return source{client: f.client, request: r, version: v}, nil
+}
+
+// isAt reports whether a request and a version lead to the plain file of this name.
+func (f *Files) isAt(name digest.Digest, r file.Request, v file.Version) bool {
+	if store.IsFile(name) {
+		return v.Strong() && store.File(r.Identity(v, f.hasher)) == name
+	}
+	content, _ := store.Content(name)
+	own, err := store.Scoped(f.registryOf(r), content)
+	return err == nil && own == name
 }
 
 // errUnknownFile means that no node knows or shares the source of a file.

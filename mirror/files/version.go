@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -39,19 +40,15 @@ func (v *fileVersion) setName(given string) error {
 	if given != "" && (d.Validate() != nil || d.Algorithm() != digest.SHA256) {
 		return &gateway.Error{Code: gateway.BadRequest, Status: http.StatusBadRequest, Err: fmt.Errorf("%.80q is not sha256:HEX", given)}
 	}
-	v.digest = d
+	v.digest = cmp.Or(d, version.Digest)
 	if !f.Joined() {
 		return nil
 	}
 	v.origin = f.originRef()
-	if given != "" {
-		v.name = d
-		if !r.Private() {
-			return nil
-		}
+	if v.digest != "" {
 		var err error
-		v.origin.Registry = fmt.Sprintf("%x.%s", sha256.Sum256(r.Identity(file.Version{}, f.hasher)), Registry)
-		v.name, err = store.Scoped(v.origin.Registry, d)
+		v.origin.Registry = f.registryOf(r)
+		v.name, err = store.Scoped(v.origin.Registry, v.digest)
 		return err
 	}
 	if version.Strong() && version.Size != 0 && !v.info.Personal {
@@ -60,9 +57,15 @@ func (v *fileVersion) setName(given string) error {
 	return nil
 }
 
+// registryOf returns the registry within which a digest names a file. Each URL is a registry of its
+// own, because a server that allows one URL has said nothing about the content of another.
+func (f *Files) registryOf(r file.Request) string {
+	return fmt.Sprintf("%x.%s", sha256.Sum256(r.Source(f.hasher)), Registry)
+}
+
 // Info implements gateway.File.
 func (v *fileVersion) Info() gateway.Info {
-	return gateway.Info{Tag: v.etag, Size: v.info.Size, Header: v.info.Header}
+	return gateway.Info{Tag: v.etag, Size: v.info.Size, Digest: v.info.Digest.String(), Header: v.info.Header}
 }
 
 // tag returns the version's ETag, which is the same on every node. It is not the name in the mesh,

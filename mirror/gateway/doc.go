@@ -10,11 +10,11 @@
 //
 // Request headers go to the file's origin, and a file fetched with such headers is not shared with
 // other clients (package seed/file). Exceptions are the headers of the connection, ranges and
-// conditions, which the gateway handles itself, and those that every client sends and no origin
-// needs (User-Agent, Accept and such). Three headers are for the node:
+// conditions, which the gateway handles itself, and those that clients send unasked (User-Agent,
+// Accept and such), unless the origin's Vary names them. Three headers are for the node:
 //
-//	Meshd-Digest: sha256:HEX     the digest of the file; with it, nodes share the
-//	                             file whatever its URL is
+//	Meshd-Digest: sha256:HEX     the digest of the file, which nodes then check; a response
+//	                             has this header if the origin names a digest
 //	Meshd-Filter: NAME,NAME      query parameters that do not change which file the URL means
 //	Meshd-Waiting: 1             report progress once a second while no byte comes,
 //	                             in this header of a 102 response ([Waiting])

@@ -57,6 +57,7 @@ type File interface {
 type Info struct {
 	Tag    string      // strong ETag without quotes; "" if the origin does not distinguish versions
 	Size   int64       // bytes; -1 if unknown
+	Digest string      // sha256:HEX if the origin names it, so that a client can check a resumed download
 	Header http.Header // describes the content: its type, its encoding and so on
 }
 

@@ -240,6 +240,9 @@ func (h *Handler) serveVersion(ctx context.Context, w http.ResponseWriter, r *ht
 	var sent int64
 	header := http.Header{}
 	describe(header, info.Header)
+	if info.Digest != "" {
+		header.Set(DigestHeader, info.Digest)
+	}
 	answer := send.Answer{
 		Tag: info.Tag, Size: info.Size, Header: header,
 		Open: func(off, n int64) (send.Content, error) {

@@ -25,8 +25,8 @@ type entry struct {
 	git     string
 	pointer int64
 	// proven means that tag is known to be a hash of the content as above, because the hub has
-	// listed it. An ETag in an answer about one file looks the same, but caches of the hub make
-	// their ETags in other ways.
+	// listed it, or openHub has sent it as an ETag. The ETags of other hubs look the same, but
+	// caches make them in other ways.
 	proven bool
 	// at is where the hub has redirected a question about the file to; "" if that is unknown.
 	at string

@@ -197,6 +197,7 @@ func (h *Hub) head(ctx context.Context, rt route, auth string) (found, error) {
 		return found{err: errForward}, nil
 	}
 	f.at = h.client.redirected(resp)
+	f.proven = f.proven || h.client.base.Host == openHub
 	f.Private = auth != "" && !h.names.IsPublicModel(rt.ref(), f.Commit)
 	h.memory.add(rt.repository, f.Commit, []entry{f.entry})
 	is, _ := h.memory.revision(rt.repository, f.Commit)

@@ -119,7 +119,7 @@ func (c *Client) ProbeByte(ctx context.Context, r Request) (Info, error) {
 
 // observe records the version in info. It drops the validators if they mean nothing at this server.
 func (c *Client) observe(r Request, info Info) Info {
-	if info.Strong() && c.observed.add(r, info.Version) {
+	if info.isKnown() && c.observed.add(r, info.Version) {
 		info.Version = Version{Size: info.Size}
 	}
 	return info
@@ -180,7 +180,7 @@ func (c *Client) probeByte(ctx context.Context, r Request) (Info, error) {
 // infoOf returns what an answer from the URL at says about a file. If the file comes by http although
 // its own URL says https, its validators prove nothing, and it is not shared.
 func infoOf(r Request, at *url.URL, resp *http.Response, size int64) Info {
-	i := Info{Version: versionOf(resp.Header, size), Audience: audienceOf(resp), Header: contentHeader(r, resp), Name: BaseName(at)}
+	i := Info{Version: versionOf(resp, size), Audience: audienceOf(resp), Header: contentHeader(r, resp), Name: BaseName(at)}
 	if downgraded(r, at) {
 		i.Version = Version{Size: size}
 	}

@@ -655,7 +655,7 @@ func FuzzVersion(f *testing.F) {
 	f.Add(`"a"`, "Mon, 02 Jan 2006 15:04:05 GMT", "Mon, 02 Jan 2006 15:04:06 GMT", int64(5))
 	f.Add(`W/"a"`, "", "", int64(-1))
 	f.Fuzz(func(t *testing.T, etag, modified, date string, size int64) {
-		v := versionOf(http.Header{"Etag": {etag}, "Last-Modified": {modified}, "Date": {date}}, size)
+		v := validatorsOf(http.Header{"Etag": {etag}, "Last-Modified": {modified}, "Date": {date}}, size)
 		if err := v.Check(); err != nil {
 			t.Fatalf("%+v: %v", v, err)
 		}

@@ -16,6 +16,9 @@
 // preconditions (If-Match), because some servers refuse their own ETags. A version that is not
 // strong can only be read whole, in one answer.
 //
+// A version also has the SHA-256 that the server names in a header (digest.go). A Client does not
+// check the bytes against it.
+//
 // If a server shows several versions in turn (steady.go), its validators prove nothing. Its file
 // then counts as not strong for a while.
 //

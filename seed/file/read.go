@@ -58,7 +58,7 @@ func (c *Client) Read(ctx context.Context, r Request, v Version, off, n int64) (
 	b := c.newBody(ctx, cancel, resp, at)
 	if err := b.checkHeader(r, resp, v, off, n, ranged); err != nil {
 		if errors.Is(err, ErrChanged) {
-			c.observed.add(r, versionOf(resp.Header, 0))
+			c.observed.add(r, versionOf(resp, 0))
 		}
 		_ = b.Close()
 		return nil, err
@@ -114,7 +114,8 @@ func (b *Body) checkHeader(r Request, resp *http.Response, v Version, off, n int
 	default:
 		return statusError(b.at, resp)
 	}
-	if v.Strong() && (downgraded(r, b.at) || !v.same(versionOf(resp.Header, b.Size))) {
+	now := versionOf(resp, b.Size)
+	if v.contradicts(now) || v.Strong() && (downgraded(r, b.at) || !v.same(now)) {
 		return fail(ErrChanged)
 	}
 	b.Header = contentHeader(r, resp)

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +17,27 @@ func (r Request) Signed() bool {
 		}
 	}
 	return false
+}
+
+// signatureNames are the query parameters, in lower case, with which S3, CloudFront, Google Cloud
+// Storage and Azure sign a URL. So are all that begin with "x-amz-" or "x-goog-".
+var signatureNames = strings.Fields(`
+	awsaccesskeyid expires googleaccessid key-pair-id policy signature
+	se sig sip ske skoid sks skt sktid skv sp spr sr srt ss st sv`)
+
+// signature returns the query parameters that are known to belong to the signature of a signed URL.
+// Any other parameter may choose the file.
+func (r Request) signature() (names []string) {
+	if !r.Signed() {
+		return nil
+	}
+	for name := range r.URL.Query() {
+		lower := strings.ToLower(name)
+		if slices.Contains(signatureNames, lower) || strings.HasPrefix(lower, "x-amz-") || strings.HasPrefix(lower, "x-goog-") {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // Expires returns when a signed URL stops being valid. ok is false unless its query says so in the

@@ -49,9 +49,9 @@ func (o *observations) add(r Request, v Version) (unsteady bool) {
 		f = observation{until: now.Add(observeTime)}
 	}
 	switch n := len(f.seen); {
-	case f.unsteady, n > 0 && f.seen[n-1] == v:
+	case f.unsteady, n > 0 && v.same(f.seen[n-1]):
 		return f.unsteady
-	case slices.Contains(f.seen, v), n > maxNewer:
+	case slices.ContainsFunc(f.seen, v.same), n > maxNewer:
 		f = observation{until: now.Add(unsteadyTime), unsteady: true}
 	default:
 		f.seen = append(slices.Clone(f.seen), v)

@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/opencontainers/go-digest"
 )
 
 // maxValidator is the maximum length of an ETag in bytes. A longer one is ignored.
@@ -18,15 +21,28 @@ type Version struct {
 	ETag     string // quoted; "" if there is no strong one
 	Modified string // Last-Modified; "" if there is an ETag, or the date is too recent to be reliable
 	Size     int64  // bytes; -1 if the origin does not tell
+	// Digest is the SHA-256 in the origin's headers, "" if there is none. Some responses about a
+	// version may have it, and others not.
+	Digest digest.Digest
 }
 
 // Strong reports whether parts of the version can be read separately, as the package comment
 // explains.
 func (v Version) Strong() bool { return v.ETag != "" || v.Modified != "" && v.Size >= 0 }
 
-// versionOf returns the version of the file that the answer to a GET or HEAD describes. h is the
-// answer's header, size the length of the whole file.
-func versionOf(h http.Header, size int64) Version {
+// isKnown reports whether the version can be told from others.
+func (v Version) isKnown() bool { return v.Strong() || v.Digest != "" }
+
+// versionOf returns the version of the file that the response to a GET or HEAD describes. size is
+// the length of the whole file.
+func versionOf(resp *http.Response, size int64) Version {
+	v := validatorsOf(resp.Header, size)
+	v.Digest = digestOf(resp)
+	return v
+}
+
+// validatorsOf returns a version without its digest.
+func validatorsOf(h http.Header, size int64) Version {
 	v := Version{Size: size}
 	if tag := h.Get("ETag"); strongTag(tag) {
 		v.ETag = tag
@@ -68,9 +84,16 @@ func (v Version) Check() error {
 	return nil
 }
 
-// same reports whether two versions have equal validators, and equal lengths if both are known.
+// same reports whether two versions have equal validators, and equal lengths and digests where
+// both have them.
 func (v Version) same(o Version) bool {
-	return v.ETag == o.ETag && v.Modified == o.Modified && (v.Size == o.Size || v.Size < 0 || o.Size < 0)
+	sameSize := v.Size == o.Size || v.Size < 0 || o.Size < 0
+	return v.ETag == o.ETag && v.Modified == o.Modified && sameSize && !v.contradicts(o)
+}
+
+// contradicts reports whether two versions have different digests.
+func (v Version) contradicts(o Version) bool {
+	return v.Digest != "" && o.Digest != "" && v.Digest != o.Digest
 }
 
 // Tag returns an ETag, without quotes, for a version. It is a hash of the Identity and does not
@@ -82,12 +105,22 @@ func (r Request) Tag(v Version, h *Hasher) string {
 
 // Identity returns the text whose hash names a version in the mesh. Two requests have the same
 // identity if they name the same file with the same headers, and the origin reported the same
-// validators and length.
+// validators, length and digest.
 func (r Request) Identity(v Version, h *Hasher) []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "meshd file 1\n%s\n%s\n%s\n%d\n", r.canonicalURL(), v.ETag, v.Modified, v.Size)
+	if v.Digest != "" {
+		fmt.Fprintln(&b, v.Digest)
+	}
 	if r.Private() {
 		b.WriteString(hex.EncodeToString(h.sum(r)))
 	}
 	return []byte(b.String())
+}
+
+// Source is the Identity of all versions of a file. It ignores the signature of a signed URL, so it
+// needs a digest beside it to name a content.
+func (r Request) Source(h *Hasher) []byte {
+	r.Filter = slices.Concat(r.Filter, r.signature())
+	return r.Identity(Version{}, h)
 }

@@ -18,7 +18,7 @@ import (
 const (
 	ExitNotFound    = 3   // the file does not exist at its server
 	ExitDenied      = 4   // the server refuses access, or no source may read this host
-	ExitDigest      = 5   // the digest is not the one in --digest
+	ExitDigest      = 5   // the digest is not the one in --digest, or in the server's headers
 	ExitChanged     = 6   // the file changes faster than it can be read
 	ExitTimeout     = 7   // --timeout was exceeded
 	ExitDisk        = 8   // the target cannot be written

@@ -1,15 +1,10 @@
 package get
 
 import (
+	"cmp"
 	"context"
-	"crypto/md5"  //nolint:gosec // the user asks for it
-	"crypto/sha1" //nolint:gosec // the user asks for it
-	"crypto/sha256"
-	"crypto/sha512"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"os"
 	"strings"
@@ -54,34 +49,6 @@ type Progress interface {
 	Start(from string, have, size int64) // a source sends from offset have on; size is -1 if unknown
 	Add(n int)
 	Done(err error)
-}
-
-var algorithms = map[string]func() hash.Hash{"md5": md5.New, "sha1": sha1.New, "sha256": sha256.New, "sha512": sha512.New}
-
-// CheckDigest returns a digest in lower case, or an error if it is invalid or its algorithm is not
-// supported.
-func CheckDigest(s string) (string, error) {
-	s = strings.ToLower(s)
-	name, value, ok := strings.Cut(s, ":")
-	h, known := algorithms[name]
-	if raw, err := hex.DecodeString(value); !ok || !known || err != nil || len(raw) != h().Size() {
-		return "", errors.New("want md5:HEX, sha1:HEX, sha256:HEX or sha512:HEX of the right length")
-	}
-	return s, nil
-}
-
-// hasDigest reports whether the file at path has a digest that CheckDigest has accepted.
-func hasDigest(ctx context.Context, path, digest string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	defer context.AfterFunc(ctx, func() { _ = f.Close() })()
-	name, want, _ := strings.Cut(digest, ":")
-	h := algorithms[name]()
-	_, err = io.Copy(h, f)
-	return err == nil && hex.EncodeToString(h.Sum(nil)) == want
 }
 
 // sink is what a download writes to: a part (a file that can be started again) or a pipe (an
@@ -169,24 +136,19 @@ func (j *Job) writeDevice(ctx context.Context, path string) (err error) {
 // ended.
 func (j *Job) download(ctx context.Context, s sink) error {
 	_, j.File.piped = s.(*pipe)
-	var h hash.Hash
-	failures, versions := 0, 0
-	if name, _, ok := strings.Cut(j.Digest, ":"); ok {
-		h = algorithms[name]()
-		if p, ok := s.(*part); ok {
-			if err := p.replay(h); err != nil {
-				return err
-			}
-		}
+	sum := new(checksum)
+	if err := sum.expect(j.Digest, s); err != nil {
+		return err
 	}
+	failures, versions := 0, 0
 	for {
 		before, _ := s.position()
-		restarted, err := j.attempt(ctx, s, h)
+		restarted, err := j.attempt(ctx, s, sum)
 		if restarted {
 			versions++
 		}
 		if err == nil {
-			return j.verify(h)
+			return sum.verify()
 		}
 		if now, _ := s.position(); now != before || errors.Is(err, errAwaitNode) {
 			failures = 0
@@ -207,7 +169,7 @@ func (j *Job) download(ctx context.Context, s sink) error {
 // attempt sends one request and writes the response to the sink. restarted is true if the response
 // brought the file from its start, because the sink had no bytes of a known version or the file
 // has changed. The sink then discards what it had.
-func (j *Job) attempt(ctx context.Context, s sink, h hash.Hash) (restarted bool, err error) {
+func (j *Job) attempt(ctx context.Context, s sink, sum *checksum) (restarted bool, err error) {
 	off, tag := s.position()
 	src, a, note, err := j.open(ctx, off, tag)
 	if errors.Is(err, errAwaitNode) {
@@ -227,13 +189,14 @@ func (j *Job) attempt(ctx context.Context, s sink, h hash.Hash) (restarted bool,
 		if err := s.restart(a.Tag); err != nil {
 			return false, err
 		}
-		if h != nil {
-			h.Reset()
-		}
+		*sum = checksum{}
 		restarted = true
 	}
+	if err := sum.expect(cmp.Or(j.Digest, a.Digest), s); err != nil {
+		return restarted, err
+	}
 	j.Progress.Start(src.String(), a.Off, a.Size)
-	n, err := j.copyBody(ctx, s, h, a.Body)
+	n, err := j.copyBody(ctx, s, sum.hash, a.Body)
 	if err == nil && a.Size >= 0 && a.Off+n != a.Size {
 		err = &Error{Code: 1, Err: fmt.Errorf("received %d of %d bytes", a.Off+n, a.Size), retryAfter: minRetryDelay}
 	}
@@ -276,17 +239,4 @@ func (j *Job) open(ctx context.Context, off int64, tag string) (src Source, a *A
 		return nil, nil, "", awaitNode(nodeLost(errNodeHangs))
 	}
 	return nil, nil, "", &Error{Code: ExitDenied, Err: errors.New(strings.Join(reasons, "; "))}
-}
-
-// verify returns an error if the digest of the whole file is not the expected one. h is nil if no
-// digest is expected.
-func (j *Job) verify(h hash.Hash) error {
-	if h == nil {
-		return nil
-	}
-	name, _, _ := strings.Cut(j.Digest, ":")
-	if got := name + ":" + hex.EncodeToString(h.Sum(nil)); got != j.Digest {
-		return digestMismatch(j.Digest, got)
-	}
-	return nil
 }
