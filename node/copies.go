@@ -35,7 +35,8 @@ func (m *mesh) copyingSeeds(p protocol.ID) (ids []peer.ID) {
 		return nil
 	}
 	for _, seed := range m.seeds.with(p) {
-		if seed.Zone == m.zone.Name {
+		mayHave := p != copies.PrivateProtocol || m.trustedSeeds.has(seed.ID)
+		if mayHave && seed.Zone == m.zone.Name {
 			ids = append(ids, seed.ID)
 		}
 	}

@@ -24,7 +24,7 @@
 //	restarter       the zone, and when to restart    restart.go
 //	disk            the store and the bucket         disk.go, owndisk.go, memorylimit.go
 //	mesh            members, and who has what        mesh.go, host.go, seeds.go, findmesh.go,
-//	                                                 addrfile.go, capacity.go
+//	                                                 addrfile.go, capacity.go, trustedseeds.go
 //	traces          spans for a collector            traces.go
 //	blobs           the exchange, copies for seeds   blobs.go, copies.go, attestations.go,
 //	                                                 seedlogins.go

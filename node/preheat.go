@@ -53,6 +53,7 @@ func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk,
 		Dir:     inDataDir(cfg, PreheatDir),
 		Self:    self,
 		Members: m.preheatMembers,
+		Trusted: m.trustedMembers,
 		Settled: search.done,
 		Runtime: runtime,
 		Fetched: resolver.Fetched,
@@ -78,7 +79,7 @@ func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk,
 	registry := func(host string) (string, bool) { return registryAt(cfg, host) }
 	s.notifier = notify.New(notify.Config{Rules: c.Rules, Platforms: c.Platforms, Registry: registry, Configured: up.listed}, s.jobs)
 	s.keeper, err = keep.New(keep.Config{
-		File: inDataDir(cfg, config.KeptFile), Self: self, Members: m.preheatMembers, Settled: search.done,
+		File: inDataDir(cfg, config.KeptFile), Self: self, Members: m.preheatMembers, Trusts: m.trusted().has, Settled: search.done,
 		Own: c.Images, DefaultRegistry: cfg.Mirror.DefaultRegistry, Unpack: c.RuntimeSocket != "",
 	}, m.host, s.jobs)
 	if err != nil {
@@ -145,6 +146,15 @@ func openRuntime(cfg *Config, mirrorAddr net.Addr, s *store.Store) *unpack.Runti
 
 // preheatMembers returns the other known nodes.
 func (m *mesh) preheatMembers() []preheat.Member { return m.nearestFirst(m.topology.Members()) }
+
+// trustedMembers implements preheat.Config.Trusted.
+func (m *mesh) trustedMembers(ctx context.Context, members []preheat.Member) []peer.ID {
+	var nodes []peer.AddrInfo
+	for _, v := range members {
+		nodes = append(nodes, peer.AddrInfo{ID: v.ID, Addrs: v.Addrs})
+	}
+	return m.trusted().among(ctx, nodes)
+}
 
 // nearestFirst orders members: first those in this node's zone, then those with a known
 // distance, then all others. Each group is sorted by distance.

@@ -30,11 +30,13 @@ func loginProtocol(registry string) protocol.ID {
 	return protocol.ID("/meshd/login/1/" + oci.Canonical(registry))
 }
 
-// seedLogins implements exchange.SeedLogins.
+// seedLogins implements exchange.SeedLogins. Any member can claim to have credentials, so it counts
+// only trusted seeds.
 type seedLogins struct {
-	seeds  *seedTable
-	client *origin.Client
-	own    map[protocol.ID]*seedLogin // never changes
+	seeds   *seedTable
+	trusted *trustedSeeds
+	client  *origin.Client
+	own     map[protocol.ID]*seedLogin // never changes
 }
 
 // seedLogin is the last outcome of reading this seed's credentials for one registry.
@@ -51,7 +53,7 @@ func newSeedLogins(cfg *Config, m *mesh, client *origin.Client) exchange.SeedLog
 	if cfg.Seeds.Private == config.PrivateNone {
 		return nil
 	}
-	l := seedLogins{m.seeds, client, make(map[protocol.ID]*seedLogin)}
+	l := seedLogins{m.seeds, m.trustedSeeds, client, make(map[protocol.ID]*seedLogin)}
 	for _, r := range cfg.Origin.Registries {
 		if cfg.Seed && r.Credentials != "" && len(l.own) < maxSeedLogins {
 			l.own[loginProtocol(r.Host)] = new(seedLogin)
@@ -63,11 +65,11 @@ func newSeedLogins(cfg *Config, m *mesh, client *origin.Client) exchange.SeedLog
 
 func (l seedLogins) Any(registry string) bool {
 	p := loginProtocol(registry)
-	return l.own[p] != nil || len(l.seeds.with(p)) > 0
+	return l.own[p] != nil || len(l.trusted.with(p)) > 0
 }
 
 func (l seedLogins) Has(seed peer.ID, registry string) bool {
-	return l.seeds.speaks(seed, loginProtocol(registry))
+	return l.trusted.has(seed) && l.seeds.speaks(seed, loginProtocol(registry))
 }
 
 func (l seedLogins) Authorization(ctx context.Context, registry string) (string, error) {

@@ -19,12 +19,14 @@ type seedTable struct {
 	members sync.Map // topology.Member by peer.ID
 }
 
-func (t *seedTable) up(m topology.Member) {
-	if m.Seed {
-		t.members.Store(m.ID, m)
-	} else {
+// up notes a member that can be used, and reports whether it is a new seed.
+func (t *seedTable) up(m topology.Member) (isNew bool) {
+	if !m.Seed {
 		t.down(m.ID)
+		return false
 	}
+	_, known := t.members.Swap(m.ID, m)
+	return !known
 }
 
 func (t *seedTable) down(id peer.ID) { t.members.Delete(id) }

@@ -14,10 +14,17 @@ const (
 	tagPeersNone      = "none"
 )
 
-// tagPeers knows the nodes that this node trusts to resolve tags.
+// tagPeers knows the nodes that this node trusts: to resolve tags, and with private images.
 type tagPeers struct {
 	names []string // from --tag-peers
 	mesh  *mesh
+}
+
+func (m *mesh) trusted() tagPeers { return tagPeers{m.cfg.Mirror.TagPeers, m} }
+
+// has reports whether a node is trusted.
+func (t tagPeers) has(ctx context.Context, id peer.ID) bool {
+	return len(t.among(ctx, []peer.AddrInfo{{ID: id}})) > 0
 }
 
 // all returns the trusted nodes.

@@ -25,7 +25,8 @@ type Node struct {
 
 // StartMesh starts nodes, and returns when all of them know each other. start starts the process of the
 // node with the given index, with its Arguments. The folder dir gets the mesh key, which program
-// creates, and the address through which the nodes join.
+// creates, and the addresses through which the nodes join. Those are of the first node and of the seeds,
+// so that all nodes trust them.
 func StartMesh(ctx context.Context, program, dir string, nodes []*Node, start func(i int) (*Process, error)) error {
 	key, err := exec.Command(program, "key", "new").Output()
 	if err != nil {
@@ -46,13 +47,23 @@ func StartMesh(ctx context.Context, program, dir string, nodes []*Node, start fu
 			if err != nil {
 				return err
 			}
-			return os.WriteFile(bootstrapFile(dir), addr, 0o600)
+			return os.WriteFile(bootstrapFile(dir), append(addr, seedAddrs(nodes[1:])...), 0o600)
 		})
 		if err != nil {
 			return err
 		}
 	}
 	return WaitJoined(ctx, nodes)
+}
+
+// seedAddrs returns a line with the address of each seed among nodes.
+func seedAddrs(nodes []*Node) (lines []byte) {
+	for _, n := range nodes {
+		if n.Seed {
+			lines = fmt.Appendln(lines, n.Control)
+		}
+	}
+	return lines
 }
 
 func bootstrapFile(dir string) string { return filepath.Join(dir, "bootstrap") }

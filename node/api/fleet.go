@@ -34,7 +34,10 @@ func allowFleetTimeout(w http.ResponseWriter) {
 func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 	h := a.history()
 	out := fleet.Answer{
-		Host: a.Config.DisplayName(), Version: a.Config.Version, Zone: a.Zone.Name, Seed: a.Config.Seed, Day: h.Day, Month: h.Month, Trouble: a.troubles(h), Kept: a.Keeper.Reports(),
+		Host: a.Config.DisplayName(), Version: a.Config.Version, Zone: a.Zone.Name, Seed: a.Config.Seed, Day: h.Day, Month: h.Month, Trouble: a.troubles(h),
+	}
+	if q.Kept {
+		out.Kept = a.keptReports()
 	}
 	if len(q.Blobs) > 0 {
 		out.Image = a.share(q.Blobs)
@@ -118,7 +121,7 @@ type Fleet struct {
 func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
 	allowFleetTimeout(w)
 	var image *fleet.Image
-	q := fleet.Question{Traffic: r.URL.Query().Get("traffic") == "true"}
+	q := fleet.Question{Kept: true, Traffic: r.URL.Query().Get("traffic") == "true"}
 	q.Lost = !q.Traffic
 	if name := r.URL.Query().Get("image"); name != "" {
 		var err error

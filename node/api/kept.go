@@ -51,6 +51,26 @@ func (a *API) listKept(w http.ResponseWriter, r *http.Request) error {
 	return admin.WriteJSON(w, http.StatusOK, out)
 }
 
+// keptReports returns how far this node is with the kept images, for any member. It leaves out the
+// digests of images that may be private, because whoever knows those can fetch the images.
+func (a *API) keptReports() []keep.Report {
+	reports := a.Keeper.Reports()
+	if len(reports) == 0 {
+		return reports
+	}
+	repositories, public := a.publicRepositories(), make(map[string]bool)
+	for _, w := range a.Keeper.Wishes() {
+		public[keep.ID(w.Image)] = repositories[repositoryOf(w.Image)]
+	}
+	for i := range reports {
+		if r := &reports[i]; !public[r.ID] {
+			r.Digest = ""
+			r.Reason = preheat.CutDigests(r.Reason)
+		}
+	}
+	return reports
+}
+
 // keptImages returns each image that hosts keep, once and without Here.
 func (a *API) keptImages() (out []keptImage) {
 	for _, wish := range a.Keeper.Wishes() {
@@ -91,10 +111,11 @@ func (a *API) keepImage(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), pinTimeout)
 	defer cancel()
-	if _, err := a.Preheat.ResolveImage(ctx, request); err != nil {
+	contents, err := a.Preheat.ResolveImage(ctx, request)
+	if err != nil {
 		return keepError(err)
 	}
-	wish, err := a.Keeper.Keep(request)
+	wish, err := a.Keeper.Keep(request, contents.Private)
 	if err != nil {
 		return keepError(err)
 	}

@@ -80,6 +80,8 @@ type Question struct {
 	Blobs []digest.Digest `json:"blobs,omitempty"`
 	// Which asks for Share.Which.
 	Which bool `json:"which,omitempty"`
+	// Kept asks for Answer.Kept.
+	Kept bool `json:"kept,omitempty"`
 	// Traffic asks for Answer.Traffic.
 	Traffic bool `json:"traffic,omitempty"`
 	// Lost asks for Answer.Misses.

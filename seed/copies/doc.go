@@ -6,6 +6,8 @@
 // only when it is whole on the host. So no host ever waits for a seed that only copies, and lazy
 // pulls stay lazy.
 //
+// Private blobs are offered only to the seeds that the host trusts; the caller of [NewHost] decides.
+//
 // All layers of a repository go to the same seed. Manifests go to all seeds of the zone, because
 // every seed has the layers that seeds read from the registry themselves.
 //

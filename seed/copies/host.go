@@ -59,7 +59,8 @@ type queue struct {
 	done  chan struct{}
 }
 
-// NewHost returns a Host. seeds returns the seeds of its zone that speak a protocol, without waiting.
+// NewHost returns a Host. seeds returns the seeds of its zone that may get offers with a protocol,
+// without waiting.
 func NewHost(h host.Host, seeds func(protocol.ID) []peer.ID) *Host {
 	life, end := context.WithCancel(context.Background())
 	offers := &Host{

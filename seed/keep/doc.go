@@ -52,7 +52,8 @@
 //
 // Every member may make and end wishes, as it may start preheats. Wishes name images, no URLs and no
 // credentials, and a node fulfils those of the registries that its own operator has configured, with
-// its own credentials. Its runtime is asked only if the operator has allowed that.
+// its own credentials. Its runtime is asked only if the operator has allowed that. A wish for the seeds
+// that has the digest of a private image goes only to trusted nodes (Wish.TrustedOnly).
 //
 // A mesh has at most 128 wishes, and remembers 256 that have ended. If there are more, all nodes drop
 // the same ones, the oldest. If a mesh is split while one part ends more than 256 wishes, those

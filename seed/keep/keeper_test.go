@@ -164,7 +164,7 @@ func (n *testNode) keepFor(t *testing.T, image string, scope preheat.Scope) {
 	t.Helper()
 	i, err := preheat.ParseImage("r.example/"+image, "")
 	if err == nil {
-		_, err = n.Keep(preheat.Request{Image: i, Scope: scope, Unpack: true})
+		_, err = n.Keep(preheat.Request{Image: i, Scope: scope, Unpack: true}, false)
 	}
 	if err != nil {
 		t.Fatal(err)

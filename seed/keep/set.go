@@ -30,6 +30,10 @@ type Wish struct {
 	// Version is when the wish was made or ended, in ms since 1970, or higher (set.nextVersion).
 	Version int64 `json:"version"`
 	Ended   bool  `json:"ended,omitempty"`
+	// TrustedOnly marks a wish for the seeds whose Image has the digest of a private manifest. Whoever
+	// knows that digest can fetch the image. So most nodes never get the wish, and the horizon does
+	// not apply to it.
+	TrustedOnly bool `json:"trusted_only,omitempty"`
 }
 
 // key identifies the wishes that replace each other. An ended wish without a scope is for all
@@ -85,6 +89,9 @@ func (w Wish) replaces(o Wish) bool {
 	return string(a) > string(b)
 }
 
+// isBehind reports whether a set that has this horizon and lacks the wish takes it for ended.
+func (w Wish) isBehind(horizon int64) bool { return !w.Ended && !w.TrustedOnly && w.Version <= horizon }
+
 // set has the newest wish for each image and scope. Nodes that have merged each other's sets, in
 // whatever order, have equal ones.
 type set struct {
@@ -105,11 +112,11 @@ func (s *set) merge(m message) bool {
 	theirs := make(map[key]bool)
 	for _, w := range m.Wishes {
 		theirs[w.key()] = true
-		if _, known := before.wishes[w.key()]; known || w.Ended || w.Version > s.horizon {
+		if _, known := before.wishes[w.key()]; known || !w.isBehind(s.horizon) {
 			s.add(w)
 		}
 	}
-	maps.DeleteFunc(s.wishes, func(k key, w Wish) bool { return !theirs[k] && !w.Ended && w.Version <= m.Horizon })
+	maps.DeleteFunc(s.wishes, func(k key, w Wish) bool { return !theirs[k] && w.isBehind(m.Horizon) })
 	s.horizon = max(s.horizon, m.Horizon)
 	s.trim()
 	return !reflect.DeepEqual(before, *s)

@@ -25,7 +25,7 @@ func largeJob() (*Manager, *job) {
 	}
 	j := newJob(newID(1, 1), Request{Image: Image{Ref: oci.Ref{Registry: "r.example", Repository: "a"}, Tag: "b"}}, time.Now())
 	m := &Manager{jobs: map[ID]*job{j.ID: j}, byAge: []*job{j}}
-	m.assign(j, c, members, nil)
+	m.assign(j, c, members, nil, nil)
 	for node := range members {
 		for i := range maxLayers - 1 {
 			m.record(j, node, report{Layer: i, State: Succeeded, Bytes: 1000})

@@ -59,7 +59,8 @@
 // own operators. Nodes without working credentials get it from the owner through the mesh. A private image
 // has its private name (store.Scoped) on every node, so that clients get it only if the registry
 // allows that (package mirror). Whoever has the mesh key can therefore make a node fetch any blob
-// that the node's own credentials give access to, if they know its digest.
+// that the node's own credentials give access to, if they know its digest. So a job tells the digests
+// of a private image only to trusted nodes, and to the hosts of the scopes all and zone=NAME (private.go).
 //
 // A private model (model.go) is read from its hub by the owner only, because the others do not know the
 // paths of its files.

@@ -16,6 +16,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/dht/hosttest"
@@ -259,20 +260,30 @@ func (d *fakeBlobs) count() int {
 // testNode is a node with a Manager.
 type testNode struct {
 	*Manager
-	member   Member
-	host     host.Host
-	dir      string
-	blobs    *fakeBlobs
-	registry *testOrigin
-	others   func() []Member
-	census   func(context.Context) ([]Member, []string)
-	stop     func()
+	member    Member
+	host      host.Host
+	dir       string
+	blobs     *fakeBlobs
+	registry  *testOrigin
+	others    func() []Member
+	census    func(context.Context) ([]Member, []string)
+	untrusted []peer.ID
+	stop      func()
+}
+
+func (s *testNode) trusted(_ context.Context, members []Member) (ids []peer.ID) {
+	for _, m := range members {
+		if !slices.Contains(s.untrusted, m.ID) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // start runs the node. After stop it may be called again.
 func (s *testNode) start(t *testing.T) {
 	t.Helper()
-	m, err := New(Config{Dir: s.dir, Self: s.member, Members: s.others, Census: s.census}, s.host, s.registry, s.blobs)
+	m, err := New(Config{Dir: s.dir, Self: s.member, Members: s.others, Trusted: s.trusted, Census: s.census}, s.host, s.registry, s.blobs)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -58,6 +58,8 @@ type Config struct {
 	Self Member
 	// Members returns the other known nodes, the nearest first.
 	Members func() []Member
+	// Trusted returns those of members that this node trusts with private images.
+	Trusted func(ctx context.Context, members []Member) []peer.ID
 	// Census is like Members, but also finds the nodes that this node does not know. It names the zones
 	// that may have further ones. If it is nil, Members has all nodes.
 	Census func(context.Context) (members []Member, incompleteZones []string)

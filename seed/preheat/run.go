@@ -95,7 +95,7 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 	if len(incomplete) > 0 {
 		log.Warnw("preheat may miss hosts: no node of their zone has listed its members", "job", j.ID, "zones", incomplete)
 	}
-	nodes, err := r.Scope.choose(m.cfg.Self, others)
+	nodes, leftOut, err := m.chooseNodes(ctx, r.Scope, c.Private, others)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 		nodes = slices.Insert(nodes, 0, m.cfg.Self)
 		inScope = func(n Member) bool { return n.ID != m.cfg.Self.ID }
 	}
-	m.assign(j, c, nodes, incomplete)
+	m.assign(j, c, nodes, leftOut, incomplete)
 	o := newOrder(r, c)
 	slots := make(chan struct{}, maxActive)
 	var all sync.WaitGroup
@@ -215,8 +215,9 @@ func (m *Manager) operatorLogin(ctx context.Context, ref oci.Ref, refused string
 	return own, own != refused
 }
 
-// assign records what a job has to fetch, and on which nodes.
-func (m *Manager) assign(j *job, c Contents, nodes []Member, incompleteZones []string) {
+// assign records what a job has to fetch, and on which nodes. The untrusted seeds follow those
+// nodes, and are skipped.
+func (m *Manager) assign(j *job, c Contents, nodes, untrusted []Member, incompleteZones []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	j.Digest, j.Layers, j.LeftOut, j.Private = c.Digest, c.Layers, c.LeftOut, c.Private
@@ -224,6 +225,10 @@ func (m *Manager) assign(j *job, c Contents, nodes []Member, incompleteZones []s
 	for _, n := range nodes {
 		j.Nodes = append(j.Nodes, Node{PeerID: n.ID.String(), Name: n.Name, Zone: n.Zone, State: Queued})
 		j.states = append(j.states, newBlobStates(len(c.Layers)))
+	}
+	for _, n := range untrusted {
+		j.Nodes = append(j.Nodes, Node{PeerID: n.ID.String(), Name: n.Name, Zone: n.Zone, State: Skipped, Reason: skipped(errUntrusted).Error()})
+		j.states = append(j.states, blobStates{})
 	}
 }
 

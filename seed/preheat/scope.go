@@ -27,6 +27,8 @@ const (
 // Zone returns the zone of a scope that names one.
 func (s Scope) Zone() (string, bool) { return strings.CutPrefix(string(s), scopeZone) }
 
+func (s Scope) choosesSeeds() bool { return s == ScopeSeed || s == ScopeSeeds }
+
 // Validate checks the syntax. Errors wrap ErrInvalid.
 func (s Scope) Validate() error {
 	if zone, ok := s.Zone(); ok && zone != "" && len(zone) <= 64 && !strings.ContainsFunc(zone, func(r rune) bool { return r <= ' ' || r > '~' }) {
@@ -73,7 +75,7 @@ func (s Scope) choose(self Member, others []Member) ([]Member, error) {
 	var out []Member
 	for _, m := range all {
 		switch {
-		case inZone && m.Zone == zone, s == ScopeAll, (s == ScopeSeed || s == ScopeSeeds) && m.Seed:
+		case inZone && m.Zone == zone, s == ScopeAll, s.choosesSeeds() && m.Seed:
 			out = append(out, m)
 		}
 		if s == ScopeSeed && len(out) == 1 {
