@@ -14,8 +14,11 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// maxConfigFile is the most bytes that a configuration file may have.
-const maxConfigFile = 1 << 20
+// Limits of a configuration file, in bytes.
+const (
+	maxConfigFile = 1 << 20
+	maxListItem   = 8 << 10 // kong's time to split a list grows with the square of an item's length
+)
 
 // fileConfig is a parsed configuration file. As a kong.Resolver it gives values to the flags of
 // `meshd run`: its keys are the names of the flags. Errors about keys name the line.
@@ -83,6 +86,9 @@ func parseConfig(name string, data []byte) (*fileConfig, error) {
 		return c, nil
 	}
 	root := doc.Content[0]
+	if _, err := textfile.YAMLSize(root); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
 	if root.Kind != yaml.MappingNode {
 		return nil, c.errorf(root, "want KEY: VALUE lines")
 	}
@@ -181,6 +187,9 @@ func (c *fileConfig) list(flag *kong.Flag, value *yaml.Node) (any, error) {
 		text, err := c.listItem(flag.Name, item)
 		if err != nil {
 			return nil, err
+		}
+		if len(text) > maxListItem {
+			return nil, c.errorf(item, "%s: an item of the list is too long: the limit is %d KiB", flag.Name, maxListItem>>10)
 		}
 		text = kong.JoinEscaped([]string{text}, flag.Tag.Sep)
 		if err := c.try(flag, item, text); err != nil {

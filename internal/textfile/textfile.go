@@ -1,5 +1,6 @@
 // Package textfile reads configuration files as people save them: with a byte-order mark, as
-// UTF-16, or with the line ends of Windows.
+// UTF-16, or with the line ends of Windows. It also explains mistakes in YAML (yaml.go), and limits
+// what its aliases may repeat (aliases.go).
 package textfile
 
 import (

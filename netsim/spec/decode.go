@@ -20,6 +20,7 @@ type decoder struct {
 	file     string
 	lines    map[string]int
 	warnings []error
+	names    map[reflect.Type][]string // results of fieldNames
 }
 
 func (d *decoder) errorAt(n *yaml.Node, field, format string, args ...any) error {
@@ -70,7 +71,10 @@ func (d *decoder) decodeStruct(n *yaml.Node, v reflect.Value, field string) erro
 	if n.Kind != yaml.MappingNode {
 		return d.errorAt(n, field, "must be a mapping")
 	}
-	names := fieldNames(v.Type())
+	if d.names[v.Type()] == nil {
+		d.names[v.Type()] = fieldNames(v.Type())
+	}
+	names := d.names[v.Type()]
 	seen := map[string]bool{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, sub := n.Content[i], joinField(field, n.Content[i].Value)
@@ -132,6 +136,10 @@ func (d *decoder) decodeMap(n *yaml.Node, v reflect.Value, field string) error {
 func (d *decoder) decodeScalar(n *yaml.Node, v reflect.Value, field string) error {
 	if n.Kind != yaml.ScalarNode {
 		return d.errorAt(n, field, "must be a single value")
+	}
+	if v.Kind() == reflect.String && n.Tag == "!!str" { // Decode is slow, and lists of names may be long
+		v.SetString(n.Value)
+		return nil
 	}
 	if err := n.Decode(v.Addr().Interface()); err != nil {
 		return d.errorAt(n, field, "%q is not %s", n.Value, kindName(v.Kind()))

@@ -108,8 +108,8 @@ func (s *Scenario) inheritRate(field string, v *quantity.Rate, d quantity.Rate) 
 // expandZones replaces each zone by as many zones as its Count says, with a number appended to the
 // name if there are several.
 func (s *Scenario) expandZones() {
+	entries := s.zoneLines()
 	var all []Zone
-	lines := map[string]int{}
 	for i, z := range s.Zones {
 		for k := range z.Count {
 			one := z
@@ -117,17 +117,36 @@ func (s *Scenario) expandZones() {
 			if z.Count > 1 {
 				one.Name = z.Name + strconv.Itoa(k+1)
 			}
-			from, to := fmt.Sprintf("zones[%d]", i), fmt.Sprintf("zones[%d]", len(all))
-			for field, line := range s.lines {
-				if rest, ok := strings.CutPrefix(field, from); ok {
-					lines[to+rest] = line
+			at := fmt.Sprintf("zones[%d]", len(all))
+			for field, line := range entries[i] {
+				s.lines[at+field] = line
+				if k > 0 {
+					s.size += len(field)
 				}
+			}
+			if k > 0 {
+				s.size += len(one.Name)
 			}
 			all = append(all, one)
 		}
 	}
-	for field, line := range lines {
-		s.lines[field] = line
-	}
 	s.Zones = all
+}
+
+// zoneLines returns for each entry of zones the lines of its fields, by names such as ".host.up".
+func (s *Scenario) zoneLines() map[int]map[string]int {
+	entries := map[int]map[string]int{}
+	for field, line := range s.lines {
+		rest, ok := strings.CutPrefix(field, "zones[")
+		if !ok {
+			continue
+		}
+		index, rest, _ := strings.Cut(rest, "]")
+		i, _ := strconv.Atoi(index) // the decoder has written it
+		if entries[i] == nil {
+			entries[i] = map[string]int{}
+		}
+		entries[i][rest] = line
+	}
+	return entries
 }

@@ -40,9 +40,18 @@ func read(file string) ([]byte, error) {
 // returned as an *Error that names line and field. If a scenario has sweeps or rollouts, Parse
 // returns the first run; Expand returns all.
 func Parse(file string, text []byte) (*Scenario, error) {
-	root, err := parseYAML(file, text)
+	_, s, err := parse(file, text)
 	if err != nil {
 		return nil, err
+	}
+	return s.rolloutRuns()[0], nil
+}
+
+// parse returns the document in a file, and its scenario before any sweep or rollout.
+func parse(file string, text []byte) (*yaml.Node, *Scenario, error) {
+	root, err := parseYAML(file, text)
+	if err != nil {
+		return nil, nil, err
 	}
 	s, err := build(file, root)
 	if bad := new(*Error); errors.As(err, bad) {
@@ -50,10 +59,7 @@ func Parse(file string, text []byte) (*Scenario, error) {
 			(*bad).Problem += " (" + problem + ")"
 		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	return s.rolloutRuns()[0], nil
+	return root, s, err
 }
 
 // Expand reads the runs of a scenario file: one run for each combination of the values that the
@@ -88,8 +94,13 @@ func parseYAML(file string, text []byte) (*yaml.Node, error) {
 }
 
 func build(file string, root *yaml.Node) (*Scenario, error) {
+	size, err := textfile.YAMLSize(root)
+	if err != nil {
+		return nil, &Error{File: file, Problem: err.Error()}
+	}
 	s := defaults()
-	d := decoder{file: file, lines: map[string]int{}}
+	s.size = size
+	d := decoder{file: file, lines: map[string]int{}, names: map[reflect.Type][]string{}}
 	if err := d.decode(root, reflect.ValueOf(&s).Elem(), ""); err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/csv"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,17 +28,24 @@ func (s *Scenario) addMatrix() error {
 	if err != nil {
 		return refuse("%v", err)
 	}
+	s.size += len(text)
 	rows, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
 	if err != nil || len(rows) == 0 {
 		return refuse("%s: not a CSV table: %v", path, err)
 	}
-	given := slices.Clone(s.WAN.Pairs)
+	zones := s.zoneIndices()
+	given := map[[2]string]bool{}
+	for _, p := range s.WAN.Pairs {
+		if p.RTT > 0 {
+			given[[2]string{p.A, p.B}] = true
+		}
+	}
 	sums := map[[2]int]time.Duration{}
 	counts := map[[2]int]int{}
 	for i, row := range rows[1:] {
 		for k, cell := range row[1:] {
 			cell = strings.TrimSpace(cell)
-			a, b := s.ZoneIndex(strings.TrimSpace(row[0])), s.ZoneIndex(strings.TrimSpace(rows[0][k+1]))
+			a, b := zones.of(strings.TrimSpace(row[0])), zones.of(strings.TrimSpace(rows[0][k+1]))
 			if a < 0 || b < 0 {
 				return refuse("%s, line %d: there is no zone %q or %q", path, i+2, row[0], rows[0][k+1])
 			}
@@ -62,9 +68,7 @@ func (s *Scenario) addMatrix() error {
 		for b := a + 1; b < len(s.Zones); b++ {
 			n := counts[[2]int{a, b}]
 			one := Pair{A: s.Zones[a].Name, B: s.Zones[b].Name}
-			if n == 0 || slices.ContainsFunc(given, func(p Pair) bool {
-				return p.RTT > 0 && (p.A == one.A && p.B == one.B || p.A == one.B && p.B == one.A)
-			}) {
+			if n == 0 || given[[2]string{one.A, one.B}] || given[[2]string{one.B, one.A}] {
 				continue
 			}
 			one.RTT = quantity.Duration(sums[[2]int{a, b}] / time.Duration(n))

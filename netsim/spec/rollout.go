@@ -50,6 +50,7 @@ func (s *Scenario) rolloutRuns() []*Scenario {
 		return []*Scenario{s}
 	}
 	var runs []*Scenario
+	imageIndex, layerIndex := s.imageIndices(), s.layerIndices()
 	layers := slices.Clone(s.Layers) // with the zones that have them by now
 	for i, r := range slices.SortedStableFunc(slices.Values(s.Rollouts), func(a, b Rollout) int { return cmp.Compare(a.At, b.At) }) {
 		setDefault(&r.Times, 1)
@@ -59,8 +60,8 @@ func (s *Scenario) rolloutRuns() []*Scenario {
 		if r.Over > 0 {
 			run.Arrivals = []Arrival{{Kind: "rolling", Over: r.Over}}
 		}
-		for _, name := range s.Images[s.imageIndex(r.Image)].Layers {
-			l := &layers[s.layerIndex(name)]
+		for _, name := range s.Images[imageIndex.of(r.Image)].Layers {
+			l := &layers[layerIndex.of(name)]
 			run.Layers = append(run.Layers, *l)
 			l.PresentIn = slices.DeleteFunc(s.ZoneNames(), func(z string) bool { return !run.Pulls(z) && !slices.Contains(l.PresentIn, z) })
 		}
@@ -69,25 +70,18 @@ func (s *Scenario) rolloutRuns() []*Scenario {
 	return runs
 }
 
-func (s *Scenario) imageIndex(name string) int {
-	return slices.IndexFunc(s.Images, func(i Image) bool { return i.Name == name })
-}
-
-func (s *Scenario) layerIndex(name string) int {
-	return slices.IndexFunc(s.Layers, func(l Layer) bool { return l.Name == name && name != "" })
-}
-
 func (s *Scenario) checkImages() error {
+	zones, imageIndex, layerIndex := s.zoneIndices(), s.imageIndices(), s.layerIndices()
 	for i, l := range s.Layers {
 		at := fmt.Sprintf("layers[%d]", i)
-		if l.Name != "" && s.layerIndex(l.Name) != i {
+		if l.Name != "" && layerIndex.of(l.Name) != i {
 			return s.FieldError(at+".name", "there are two layers %q", l.Name)
 		}
-		if err := s.checkZoneNames(at+".present_in", l.PresentIn); err != nil {
+		if err := s.checkZoneNames(zones, at+".present_in", l.PresentIn); err != nil {
 			return err
 		}
 		for k, c := range l.Cached {
-			if err := s.checkZoneNames(fmt.Sprintf("%s.cached[%d].zone", at, k), []string{c.Zone}); err != nil {
+			if err := s.checkZoneNames(zones, fmt.Sprintf("%s.cached[%d].zone", at, k), []string{c.Zone}); err != nil {
 				return err
 			}
 		}
@@ -95,15 +89,16 @@ func (s *Scenario) checkImages() error {
 	for i, image := range s.Images {
 		at := fmt.Sprintf("images[%d]", i)
 		switch {
-		case s.imageIndex(image.Name) != i:
+		case imageIndex.of(image.Name) != i:
 			return s.FieldError(at+".name", "there are two images %q", image.Name)
 		case len(image.Layers) == 0:
 			return s.FieldError(at+".layers", "is missing")
 		case len(s.Rollouts) == 0:
 			return s.FieldError("rollouts", "is missing: nobody pulls the images")
 		}
+		listed := indicesOf(image.Layers, func(name *string) string { return *name })
 		for k, name := range image.Layers {
-			if s.layerIndex(name) < 0 || slices.Index(image.Layers, name) != k {
+			if layerIndex.of(name) < 0 || listed.of(name) != k {
 				return s.FieldError(at+".layers", "%q is no layer, or is listed twice", name)
 			}
 		}
@@ -121,24 +116,25 @@ func (s *Scenario) checkRollouts() error {
 	case len(s.Rollouts) > 0 && s.Churn.Rate > 0:
 		return s.FieldError("churn", "does not work with rollouts")
 	}
+	zones, imageIndex := s.zoneIndices(), s.imageIndices()
 	for i, r := range s.Rollouts {
 		at := fmt.Sprintf("rollouts[%d]", i)
-		if s.imageIndex(r.Image) < 0 {
+		if imageIndex.of(r.Image) < 0 {
 			return s.FieldError(at+".image", "there is no image %q", r.Image)
 		}
-		if err := s.checkZoneNames(at+".zones", r.Zones); err != nil {
+		if err := s.checkZoneNames(zones, at+".zones", r.Zones); err != nil {
 			return err
 		}
-		if len(r.Zones) > 0 && !slices.ContainsFunc(r.Zones, func(z string) bool { return s.Zones[s.ZoneIndex(z)].Hosts > 0 }) {
+		if len(r.Zones) > 0 && !slices.ContainsFunc(r.Zones, func(z string) bool { return s.Zones[zones.of(z)].Hosts > 0 }) {
 			return s.FieldError(at+".zones", "there is no host in these zones")
 		}
 	}
 	return nil
 }
 
-func (s *Scenario) checkZoneNames(field string, names []string) error {
+func (s *Scenario) checkZoneNames(zones indices, field string, names []string) error {
 	for _, name := range names {
-		if s.ZoneIndex(name) < 0 {
+		if zones.of(name) < 0 {
 			return s.FieldError(field, "there is no zone %q", name)
 		}
 	}

@@ -65,6 +65,7 @@ type Scenario struct {
 	file     string
 	lines    map[string]int
 	warnings []error
+	size     int // bytes, if the aliases, the zones with a count and the matrix were written out
 }
 
 // Link is the rate at which a host can send (Up) and receive (Down).

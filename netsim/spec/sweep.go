@@ -12,43 +12,105 @@ import (
 // ExpandText is like Expand, but gets the text of the scenario file; file is only its name in
 // errors.
 func ExpandText(file string, text []byte) ([]*Scenario, error) {
-	first, err := Parse(file, text)
+	root, whole, err := parse(file, text)
 	if err != nil {
 		return nil, err
 	}
-	runs := []*Scenario{}
-	for _, set := range combinations(first.Sweep) {
-		root, err := parseYAML(file, text)
+	if len(whole.Sweep) == 0 {
+		return whole.rolloutRuns(), nil
+	}
+	e := newExpansion(whole, root)
+	sets := combinations(whole.Sweep)
+	var runs []*Scenario
+	size := 0 // of the runs so far
+	for i, set := range sets {
+		s, err := e.run(set)
 		if err != nil {
 			return nil, err
 		}
-		var variants []variant
-		for i, v := range set {
-			sw := first.Sweep[i]
-			if err := first.assign(root, fmt.Sprintf("sweep[%d]", i), sw.Field, sw.Values, v); err != nil {
-				return nil, err
-			}
-			variants = append(variants, sweptVariant(root, sw.Field, sw.Values[v]))
-			repeated := slices.Contains(slices.Delete(slices.Clone(sw.Values), v, v+1), sw.Values[v])
-			for k, w := range sw.With {
-				if repeated { // only the fields in With then tell the runs apart
-					variants = append(variants, sweptVariant(root, w.Field, w.Values[v]))
-				}
-				if err := first.assign(root, fmt.Sprintf("sweep[%d].with[%d]", i, k), w.Field, w.Values, v); err != nil {
-					return nil, err
-				}
-			}
-		}
-		s, err := build(file, root)
-		if err != nil {
-			return nil, err
-		}
-		for _, v := range variants {
-			s.addVariant(v)
+		// The first run tells the size of all, unless the sweep changes the number of zones.
+		size += s.size
+		if size > maxSweep || i == 0 && s.size*len(sets) > maxSweep {
+			return nil, whole.FieldError("sweep", "%d runs of %d bytes each, at most %d MiB in all", len(sets), s.size, maxSweep>>20)
 		}
 		runs = append(runs, s.rolloutRuns()...)
 	}
 	return runs, nil
+}
+
+// expansion makes the runs of a file with sweeps. The work for one run does not depend on the number
+// of runs.
+type expansion struct {
+	whole  *Scenario        // as the file has it
+	root   *yaml.Node       // of the file, without the sweeps
+	counts []map[string]int // how often each sweep has each value
+}
+
+func newExpansion(whole *Scenario, root *yaml.Node) expansion {
+	e := expansion{whole: whole, root: &yaml.Node{Kind: yaml.MappingNode, Line: root.Line}}
+	for pair := range slices.Chunk(root.Content, 2) {
+		if pair[0].Value != "sweep" {
+			e.root.Content = append(e.root.Content, pair...)
+		}
+	}
+	for _, sw := range whole.Sweep {
+		counts := map[string]int{}
+		for _, value := range sw.Values {
+			counts[value]++
+		}
+		e.counts = append(e.counts, counts)
+	}
+	return e
+}
+
+// run returns the scenario for one result of combinations.
+func (e expansion) run(set []int) (*Scenario, error) {
+	root := clone(e.root, map[*yaml.Node]*yaml.Node{})
+	var variants []variant
+	for i, v := range set {
+		sw := e.whole.Sweep[i]
+		if err := e.whole.assign(root, fmt.Sprintf("sweep[%d]", i), sw.Field, sw.Values, v); err != nil {
+			return nil, err
+		}
+		variants = append(variants, sweptVariant(root, sw.Field, sw.Values[v]))
+		for k, w := range sw.With {
+			if e.counts[i][sw.Values[v]] > 1 { // only the fields in With then tell the runs apart
+				variants = append(variants, sweptVariant(root, w.Field, w.Values[v]))
+			}
+			if err := e.whole.assign(root, fmt.Sprintf("sweep[%d].with[%d]", i, k), w.Field, w.Values, v); err != nil {
+				return nil, err
+			}
+		}
+	}
+	s, err := build(e.whole.file, root)
+	if err != nil {
+		return nil, err
+	}
+	s.Sweep = e.whole.Sweep
+	s.lines["sweep"] = e.whole.lines["sweep"]
+	for _, v := range variants {
+		s.addVariant(v)
+		s.size += len(v.suffix)
+	}
+	return s, nil
+}
+
+// clone returns a copy of n, whose aliases refer to the copies of their anchors. If an anchor is not
+// in n, its aliases are written out. anchors has the copies so far.
+func clone(n *yaml.Node, anchors map[*yaml.Node]*yaml.Node) *yaml.Node {
+	if n.Kind == yaml.AliasNode && anchors[n.Alias] == nil {
+		return clone(n.Alias, map[*yaml.Node]*yaml.Node{})
+	}
+	c := *n
+	if n.Anchor != "" {
+		anchors[n] = &c
+	}
+	c.Alias = anchors[n.Alias]
+	c.Content = make([]*yaml.Node, len(n.Content))
+	for i, child := range n.Content {
+		c.Content[i] = clone(child, anchors)
+	}
+	return &c
 }
 
 // combinations returns all combinations of one value from each sweep, as indices into
@@ -94,7 +156,7 @@ func assign(n *yaml.Node, field, value string, line int) error {
 		}
 		n = n.Content[i]
 	}
-	*n = yaml.Node{Kind: yaml.ScalarNode, Value: value, Line: line}
+	*n = yaml.Node{Kind: yaml.ScalarNode, Value: value, Line: line, Anchor: n.Anchor}
 	return nil
 }
 

@@ -17,6 +17,9 @@ const (
 	maxLayers = 10_000
 	maxPieces = 200_000_000 // of all layers, on all nodes
 	maxRuns   = 10_000
+	maxSwept  = 100     // fields of all sweeps
+	maxSweep  = 8 << 20 // bytes of all runs of a file, see Scenario.size
+	maxName   = 255     // bytes of a zone's name, which each of its hosts has in its own
 )
 
 // maxEarlierPulls is the highest Scenario.EarlierPulls.
@@ -38,11 +41,13 @@ func (s *Scenario) validate() error {
 // checkNumbers refuses too many zones, nodes and layers before any are made.
 func (s *Scenario) checkNumbers() error {
 	zones, nodes, pullers := 0, 0, 0
-	for _, z := range s.Zones {
+	for i, z := range s.Zones {
 		zones += z.Count
 		nodes += z.Count * (z.Hosts + z.Seeds)
 		pullers += z.Count * z.Hosts
 		switch {
+		case len(z.Name) > maxName:
+			return s.FieldError(fmt.Sprintf("zones[%d].name", i), "%d bytes, at most %d", len(z.Name), maxName)
 		case zones > maxZones:
 			return s.FieldError("zones", "%d zones, at most %d", zones, maxZones)
 		case nodes > maxHosts:
@@ -70,12 +75,13 @@ func (s *Scenario) checkNumbers() error {
 }
 
 func (s *Scenario) checkZones() error {
+	zones := s.zoneIndices()
 	for i, z := range s.Zones {
 		at := fmt.Sprintf("zones[%d]", i)
 		switch {
 		case z.Name == "":
 			return s.FieldError(at+".name", "is missing")
-		case s.ZoneIndex(z.Name) != i:
+		case zones.of(z.Name) != i:
 			return s.FieldError(at+".name", "there are two zones %q", z.Name)
 		case z.Hosts+z.Seeds == 0:
 			return s.FieldError(at, "has neither hosts nor seeds")
@@ -88,14 +94,14 @@ func (s *Scenario) checkZones() error {
 	}
 	for i, p := range s.WAN.Pairs {
 		at := fmt.Sprintf("wan.pairs[%d]", i)
-		if s.ZoneIndex(p.A) < 0 {
+		if zones.of(p.A) < 0 {
 			return s.FieldError(at+".a", "there is no zone %q", p.A)
 		}
-		if s.ZoneIndex(p.B) < 0 || p.A == p.B {
+		if zones.of(p.B) < 0 || p.A == p.B {
 			return s.FieldError(at+".b", "there is no other zone %q", p.B)
 		}
 	}
-	if z := s.Origin.Zone; z != "" && s.ZoneIndex(z) < 0 {
+	if z := s.Origin.Zone; z != "" && zones.of(z) < 0 {
 		return s.FieldError("origin.zone", "there is no zone %q", z)
 	}
 	return nil
@@ -158,6 +164,7 @@ func (s *Scenario) checkArrivals() error {
 const minArrivals = 1e-3
 
 func (s *Scenario) checkFaults() error {
+	zones := s.zoneIndices()
 	for i, f := range s.Faults {
 		at := fmt.Sprintf("faults[%d]", i)
 		n := 0
@@ -170,9 +177,9 @@ func (s *Scenario) checkFaults() error {
 			return s.FieldError(at, "must have one of kill, kill_seeds, kill_hosts, kill_relays, restart, stop, stop_seeds, slow, cut, pipe, origin; has %d", n)
 		}
 		switch {
-		case f.Cut != "" && s.ZoneIndex(f.Cut) < 0:
+		case f.Cut != "" && zones.of(f.Cut) < 0:
 			return s.FieldError(at+".cut", "there is no zone %q", f.Cut)
-		case f.Pipe != "" && s.ZoneIndex(f.Pipe) < 0:
+		case f.Pipe != "" && zones.of(f.Pipe) < 0:
 			return s.FieldError(at+".pipe", "there is no zone %q", f.Pipe)
 		case f.Cut != "" && f.For == 0:
 			return s.FieldError(at+".for", "is missing: a zone that stays cut off can never finish")
@@ -200,8 +207,9 @@ func (s *Scenario) checkLiars() error {
 }
 
 func (s *Scenario) checkWarm() error {
+	zones := s.zoneIndices()
 	for i, w := range s.Warm {
-		if w.Zone != "" && s.ZoneIndex(w.Zone) < 0 {
+		if w.Zone != "" && zones.of(w.Zone) < 0 {
 			return s.FieldError(fmt.Sprintf("warm[%d].zone", i), "there is no zone %q", w.Zone)
 		}
 	}
@@ -277,7 +285,7 @@ const maxBusy = 64
 const maxChurn = 1_000_000
 
 func (s *Scenario) checkSweep() error {
-	runs := max(len(s.Rollouts), 1)
+	runs, fields := max(len(s.Rollouts), 1), 0
 	for i, w := range s.Sweep {
 		at := fmt.Sprintf("sweep[%d]", i)
 		switch {
@@ -288,6 +296,9 @@ func (s *Scenario) checkSweep() error {
 		}
 		if runs *= len(w.Values); runs > maxRuns {
 			return s.FieldError("sweep", "%d runs, at most %d", runs, maxRuns)
+		}
+		if fields += 1 + len(w.With); fields > maxSwept {
+			return s.FieldError("sweep", "%d fields, at most %d", fields, maxSwept)
 		}
 		for k, v := range w.With {
 			at := fmt.Sprintf("%s.with[%d]", at, k)
