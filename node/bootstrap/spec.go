@@ -34,14 +34,14 @@ type Spec struct {
 // IsAddress reports whether the value names nodes by an address or a DNS name.
 func (s Spec) IsAddress() bool { return s.kind == kindAddr }
 
-// IsSame reports whether two values of --bootstrap are spellings of the same address.
-func IsSame(a, b string) bool {
-	first, errA := parseAddr(a)
-	second, errB := parseAddr(b)
-	if errA != nil || errB != nil {
-		return false
+// Canonical returns the same text for all spellings of an address in --bootstrap. It returns other
+// values as they are.
+func Canonical(value string) string {
+	spec, err := parseAddr(value)
+	if err != nil {
+		return value
 	}
-	return first.addr.Equal(second.addr) && first.id == second.id
+	return spec.addr.String() + " " + spec.id.String()
 }
 
 // Parse parses a value of --bootstrap: HOST[:PORT], a multiaddr, dns:NAME[:PORT], file:PATH or mdns.

@@ -17,8 +17,13 @@ const dialTimeout = 3 * time.Second
 // nodes that the inviting node trusts.
 func (inv invitation) bootstrap(ctx context.Context, kept []string) []string {
 	list := slices.Clone(kept)
+	listed := map[string]bool{}
+	for _, value := range kept {
+		listed[bootstrap.Canonical(value)] = true
+	}
 	for _, addr := range slices.Concat(usableAddrs(ctx, inv.Addrs), inv.Trusted) {
-		if !slices.ContainsFunc(list, func(value string) bool { return bootstrap.IsSame(value, addr) }) {
+		if canonical := bootstrap.Canonical(addr); !listed[canonical] {
+			listed[canonical] = true
 			list = append(list, addr)
 		}
 	}

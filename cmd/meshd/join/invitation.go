@@ -29,6 +29,7 @@ var invitationWord = regexp.MustCompile(`meshd\d+-eyJ[\w-]*`)
 var (
 	errNoInvitation = errors.New("that is not an invitation. Run `sudo meshd invite` on a host of the mesh, and copy the line that begins with " + prefix)
 	errDamaged      = errors.New("the invitation is cut or mistyped. Copy the whole line again, without a line break in it")
+	errTooLong      = fmt.Errorf("the invitation is too long: the limit is %d characters. Run `sudo meshd invite` again, and copy only its line", maxLine)
 	errNewer        = errors.New("the invitation comes from a newer meshd: upgrade meshd on this host")
 )
 
@@ -59,6 +60,9 @@ func parseInvitation(line []byte) (inv invitation, err error) {
 	word := invitationWord.Find(line)
 	if word == nil {
 		return inv, errNoInvitation
+	}
+	if len(word) > maxLine {
+		return inv, errTooLong
 	}
 	version, encoded, _ := bytes.Cut(word, []byte("-"))
 	raw, err := base64.RawURLEncoding.Strict().AppendDecode(nil, encoded)

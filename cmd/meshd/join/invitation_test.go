@@ -97,6 +97,27 @@ func TestInvitationNamesOnlyKeysAndAddresses(t *testing.T) {
 	}
 }
 
+func TestInvitationLongerThanInvitePrintsIsRefused(t *testing.T) {
+	inv := example()
+	for len(inv.line()) <= maxLine {
+		if _, err := read(strings.NewReader(inv.line())); err != nil {
+			t.Fatalf("%d characters: %v", len(inv.line()), err)
+		}
+		inv.Trusted = append(inv.Trusted, "seed.example.com")
+	}
+	if _, err := read(strings.NewReader(inv.line())); !errors.Is(err, errTooLong) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestEachAddressIsListedOnce(t *testing.T) {
+	inv := invitation{Addrs: []string{"10.0.0.1:65003"}, Trusted: []string{"seed", "seed:65003", "seed:1", "/ip4/10.0.0.1/tcp/65003"}}
+	got := inv.bootstrap(t.Context(), []string{"mdns", "10.0.0.1"})
+	if want := []string{"mdns", "10.0.0.1", "seed", "seed:1"}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestAddressGetsTheNodesPort(t *testing.T) {
 	for address, want := range map[string]string{"first": "first:7003", "first:1": "first:1", "fd00::1": "[fd00::1]:7003", "[fd00::1]": "[fd00::1]:7003"} {
 		if got := withPortOf("10.0.0.1:7003", address); got != want {

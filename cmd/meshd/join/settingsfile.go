@@ -86,7 +86,7 @@ func withSetting(text string, s setting) (string, error) {
 }
 
 func valuesOf(text string) (values map[string]any, err error) {
-	err = yaml.Unmarshal([]byte(text), &values)
+	err = textfile.UnmarshalYAML([]byte(text), &values)
 	if values == nil {
 		values = map[string]any{}
 	}
