@@ -1,9 +1,9 @@
 package netsim
 
 import (
-	"fmt"
 	"io"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim/quantity"
 	"github.com/meshd-project/meshd/netsim/report"
 	"github.com/meshd-project/meshd/netsim/spec"
@@ -145,7 +145,7 @@ func WriteWarnings(w io.Writer, runs ...*Scenario) {
 		for _, warning := range s.spec().Warnings() {
 			if text := warning.Error(); !written[text] {
 				written[text] = true
-				fmt.Fprintf(w, "warning: %s\n", text)
+				safetext.Fprintf(w, "warning: %s\n", text)
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
 )
@@ -49,7 +50,7 @@ func printImages(w io.Writer, cache node.Cache) {
 		fmt.Fprintln(w, "IMAGE\tPLATFORM\tHERE\tBLOBS\tMISSING\tBY")
 	}
 	for _, i := range cache.Images {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\n", shortImage(i.Image), platformsText(i.Platforms), units.Rounded(i.Bytes), i.Blobs, i.Missing, i.Source)
+		safetext.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\n", shortImage(i.Image), platformsText(i.Platforms), units.Rounded(i.Bytes), i.Blobs, i.Missing, i.Source)
 	}
 	if len(cache.Files) > 0 {
 		if len(cache.Images) > 0 {
@@ -57,11 +58,11 @@ func printImages(w io.Writer, cache node.Cache) {
 		}
 		fmt.Fprintln(w, "FILE\tSIZE\tHERE")
 		for _, f := range cache.Files {
-			fmt.Fprintf(w, "%s\t%s\t%s\n", cmp.Or(f.URL, shortDigest(f.Name.String())), units.Rounded(f.Size), units.Rounded(f.Bytes))
+			safetext.Fprintf(w, "%s\t%s\t%s\n", cmp.Or(f.URL, shortDigest(f.Name.String())), units.Rounded(f.Size), units.Rounded(f.Bytes))
 		}
 	}
 	if n := cache.Unnamed; n.Blobs > 0 {
-		fmt.Fprintf(w, "\nThere are %d more blobs (%s) without a known name: meshd cache ls --blobs lists all.\n", n.Blobs, units.Rounded(n.Bytes))
+		safetext.Fprintf(w, "\nThere are %d more blobs (%s) without a known name: meshd cache ls --blobs lists all.\n", n.Blobs, units.Rounded(n.Bytes))
 	}
 	if cache.Partial {
 		fmt.Fprintln(w, "\nThis node has too many images for one list: some names are missing.")
@@ -75,11 +76,11 @@ func printBlobs(w io.Writer, cache node.Cache) {
 		if b.Images > 1 {
 			of += fmt.Sprintf(" and %d more", b.Images-1)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%t\t%t\t%s\t%s\n",
+		safetext.Fprintf(w, "%s\t%s\t%s\t%t\t%t\t%s\t%s\n",
 			b.Digest, units.Rounded(b.Size), units.Rounded(b.Bytes), b.Private, b.Pinned, cmp.Or(b.Kind, "-"), cmp.Or(of, "-"))
 	}
 	if cache.LeftOut > 0 {
-		fmt.Fprintf(w, "\n%d more blobs are not shown.\n", cache.LeftOut)
+		safetext.Fprintf(w, "\n%d more blobs are not shown.\n", cache.LeftOut)
 	}
 }
 
@@ -149,12 +150,12 @@ func (p *cacheRmCommand) removeImage(ctx context.Context, std cli.Streams, image
 	if err := p.Do(ctx, http.MethodDelete, "/v1/cache?image="+url.QueryEscape(image), nil, &r); err != nil {
 		return err
 	}
-	fmt.Fprintf(std.Out, "removed %s: %d blobs, %s\n", r.Image, r.Blobs, units.Rounded(r.Bytes))
+	safetext.Fprintf(std.Out, "removed %s: %d blobs, %s\n", r.Image, r.Blobs, units.Rounded(r.Bytes))
 	if r.Shared > 0 {
-		fmt.Fprintf(std.Out, "blobs that stay, because other images have them too: %d\n", r.Shared)
+		safetext.Fprintf(std.Out, "blobs that stay, because other images have them too: %d\n", r.Shared)
 	}
 	if r.InUse > 0 {
-		fmt.Fprintf(std.Out, "blobs that stay, because they are in use or pinned: %d (try again later)\n", r.InUse)
+		safetext.Fprintf(std.Out, "blobs that stay, because they are in use or pinned: %d (try again later)\n", r.InUse)
 	}
 	return nil
 }

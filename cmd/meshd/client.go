@@ -47,8 +47,6 @@ func printJSON(w io.Writer, v any) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(w, "%s\n", data)
+	_, err = w.Write(append(data, '\n'))
 	return err
 }
-
-func singleLine(s string) string { return cli.SingleLine(s) }

@@ -2,12 +2,12 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // evidenceCommand is `meshd evidence`, which lists proofs that a peer signed wrong data.
@@ -25,7 +25,7 @@ func (e *evidenceCommand) Run(ctx context.Context, std cli.Streams) error {
 			if err := p.Check(); err != nil {
 				verdict = err.Error()
 			}
-			fmt.Fprintf(w, "%s\t%s\tpiece %d of %s\t%s\n", p.Time.Format(time.RFC3339), p.Peer, p.Piece, p.Digest, singleLine(verdict))
+			safetext.Fprintf(w, "%s\t%s\tpiece %d of %s\t%s\n", p.Time.Format(time.RFC3339), p.Peer, p.Piece, p.Digest, verdict)
 		}
 	})
 }

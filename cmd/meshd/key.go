@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/node/trust"
 )
@@ -47,7 +48,7 @@ func (k keyRotateCommand) Run(std cli.Streams) error {
 	if err != nil {
 		return adviseSudo(k.File, err)
 	}
-	_, err = fmt.Fprintf(std.Out, "Added key %s; key %s stays valid. Copy %s to every host: nodes reload it within seconds.\n"+
+	_, err = safetext.Fprintf(std.Out, "Added key %s; key %s stays valid. Copy %s to every host: nodes reload it within seconds.\n"+
 		"When `meshd status` shows no connection with %s on any host, run meshd key retire %s and copy the file again.\n", ids[0], ids[1], k.File, ids[1], k.File)
 	return err
 }
@@ -61,7 +62,7 @@ func (k keyRetireCommand) Run(std cli.Streams) error {
 	if err != nil {
 		return adviseSudo(k.File, err)
 	}
-	_, err = fmt.Fprintf(std.Out, "Only key %s is left. Copy %s to every host.\n", ids[0], k.File)
+	_, err = safetext.Fprintf(std.Out, "Only key %s is left. Copy %s to every host.\n", ids[0], k.File)
 	return err
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/node"
 )
 
@@ -33,9 +34,9 @@ func (l *limitsCommand) Run(ctx context.Context, std cli.Streams) error {
 		return printJSON(std.Out, now)
 	}
 	if now.Warning != "" {
-		fmt.Fprintf(std.Err, "warning: %s\n", now.Warning)
+		safetext.Fprintf(std.Err, "warning: %s\n", now.Warning)
 	}
 	return aligned(std.Out, func(w io.Writer) {
-		fmt.Fprintf(w, "download\t%s\nupload\t%s\norigin\t%s\n", now.Download.Both(), now.Upload.Both(), now.Origin.Both())
+		safetext.Fprintf(w, "download\t%s\nupload\t%s\norigin\t%s\n", now.Download.Both(), now.Upload.Both(), now.Origin.Both())
 	})
 }

@@ -25,6 +25,9 @@ func setupLogs(level, format string) error {
 		c.Level = logging.LevelWarn
 	}
 	logging.SetupLogging(c)
+	if err := cleanLogs(); err != nil {
+		return err
+	}
 	if err := logging.SetLogLevelRegex("^meshd/", level); err != nil {
 		return err
 	}

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/meshd-project/meshd/cmd/meshd/unit"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/node/admin/client"
 )
@@ -58,5 +58,5 @@ func explainStoppedService(ctx context.Context, err error) error {
 	if !ok || c.Level == node.OK || c.Level == node.Skipped {
 		return err
 	}
-	return fmt.Errorf("%w\nThe service %s\n-> %s", err, c.Found, c.Do)
+	return errors.Join(err, safetext.Block("The service "+c.Found+"\n-> "+c.Do))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/node/history"
@@ -39,7 +40,7 @@ func printPastPulls(w io.Writer, pulls []node.PastPull) {
 	for i := range pulls {
 		p := &pulls[i]
 		from := p.BytesIn
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", p.Started.Local().Format(time.DateTime), shortImage(singleLine(p.Image)),
+		safetext.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", p.Started.Local().Format(time.DateTime), shortImage(p.Image),
 			units.Rounded(p.Bytes()), secondsText(p.Seconds), sharesText(from.Disk, from.Zone, from.OtherZone, from.Origin), waitsText(p.Waited), resultText(p))
 	}
 }
@@ -70,7 +71,7 @@ func waitsText(waits []node.Wait) string {
 	names := map[string]string{"origin": "registry", "peers": "peers (not delivered)", "": "missing data"}
 	var out []string
 	for _, w := range waits {
-		who := cmp.Or(singleLine(w.Host), names[w.Source], w.Source)
+		who := cmp.Or(w.Host, names[w.Source], w.Source)
 		if w.Source == "no_answer" {
 			who += " (no answer)"
 		}
@@ -94,10 +95,10 @@ func resultText(p *node.PastPull) string {
 	case "probe":
 		text += ", second copy (probe of the registry's speed)"
 	default:
-		text += ", second copy (" + strings.ReplaceAll(singleLine(p.SecondCopy), "_", " ") + ")"
+		text += ", second copy (" + strings.ReplaceAll(p.SecondCopy, "_", " ") + ")"
 	}
 	if cause := cmp.Or(p.Cause, p.Reason()); cause != "" {
-		text += ": " + singleLine(cause)
+		text += ": " + cause
 	}
 	return text
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
 )
@@ -50,7 +51,7 @@ func (p *pinAddCommand) Run(ctx context.Context, std cli.Streams) error {
 	if p.JSON {
 		return printJSON(std.Out, pin)
 	}
-	fmt.Fprintf(std.Out, "pinned %s%s: %d blobs, %d of them being fetched (preheat %s)\n", pin.Image, untilText(pin.Until), len(pin.Blobs), pin.Missing, pin.Job)
+	safetext.Fprintf(std.Out, "pinned %s%s: %d blobs, %d of them being fetched (preheat %s)\n", pin.Image, untilText(pin.Until), len(pin.Blobs), pin.Missing, pin.Job)
 	writeLeftOut(std.Out, pin.LeftOut)
 	return nil
 }
@@ -90,7 +91,7 @@ func (p *pinLsCommand) Run(ctx context.Context, std cli.Streams) error {
 			if !pin.Until.IsZero() {
 				until = pin.Until.Local().Format(time.DateTime)
 			}
-			fmt.Fprintf(w, "%s\t%s\t%d\t%s", pin.Image, units.Rounded(pin.Bytes), pin.Missing, until)
+			safetext.Fprintf(w, "%s\t%s\t%d\t%s", pin.Image, units.Rounded(pin.Bytes), pin.Missing, until)
 			if pin.Moved {
 				fmt.Fprint(w, "\t(the tag has moved: pin it again to get the new image)")
 			}

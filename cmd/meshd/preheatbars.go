@@ -7,6 +7,7 @@ import (
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/node"
 )
 
@@ -45,7 +46,7 @@ func (b *preheatBars) set(name string, total, now int64) {
 	bar := b.bars[name]
 	if bar == nil && len(b.bars) < maxBars {
 		bar = b.all.AddBar(total,
-			mpb.PrependDecorators(decor.Name(name, decor.WCSyncSpaceR), decor.CountersKibiByte("% .1f / % .1f", decor.WCSyncSpace)),
+			mpb.PrependDecorators(decor.Name(safetext.Line(name), decor.WCSyncSpaceR), decor.CountersKibiByte("% .1f / % .1f", decor.WCSyncSpace)),
 			mpb.AppendDecorators(decor.Percentage(decor.WC{W: 5})))
 		b.bars[name] = bar
 	}

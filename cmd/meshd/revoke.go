@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/node/trust"
 )
@@ -54,7 +55,7 @@ func (r *revokeCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err := r.Do(ctx, http.MethodPut, "/v1/revoked", node.RevokedList{List: string(signed)}, &now); err != nil {
 		return fmt.Errorf("publish the revocation list at the node at %s: %w", r.AdminAddr, err)
 	}
-	if _, err := fmt.Fprintf(std.Out, "%d revoked; the node is publishing the list (serial %d)\n", len(now.Peers), now.Serial); err != nil {
+	if _, err := safetext.Fprintf(std.Out, "%d revoked; the node is publishing the list (serial %d)\n", len(now.Peers), now.Serial); err != nil {
 		return err
 	}
 	r.warnIfAlone(ctx, std)
@@ -71,7 +72,7 @@ func (r *revokeCommand) warnIfSelf(ctx context.Context, std cli.Streams, peers [
 	if err != nil || !slices.ContainsFunc(peers, func(p peer.ID) bool { return p.String() == self.PeerID }) {
 		return nil // the list is published in any case
 	}
-	_, err = fmt.Fprintf(std.Err, "meshd: %s is the node that publishes the list: if other nodes do not get it, repeat this command with the --admin-addr of another node\n", self.PeerID)
+	_, err = safetext.Fprintf(std.Err, "meshd: %s is the node that publishes the list: if other nodes do not get it, repeat this command with the --admin-addr of another node\n", self.PeerID)
 	return err
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/mounts"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/node/config"
@@ -84,12 +85,15 @@ type rewordedError struct {
 	source config.Source
 }
 
-func (e rewordedError) Error() string {
-	faults := strings.Split(e.error.Error(), "\n")
+func (e rewordedError) Error() string { return strings.Join(e.Lines(), "\n") }
+
+// Lines implements safetext.Multiline. It returns a line for each fault.
+func (e rewordedError) Lines() []string {
+	faults := strings.Split(safetext.Error(e.error), "\n")
 	for i, fault := range faults {
 		faults[i] = e.source.Fault(fault)
 	}
-	return strings.Join(faults, "\n")
+	return faults
 }
 
 func (e rewordedError) Unwrap() error { return e.error }

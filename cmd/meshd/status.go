@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
 )
@@ -50,7 +50,7 @@ func printStatus(w io.Writer, s node.Status) {
 		{"zone", s.Zone},
 		{"zone from", s.ZoneSource},
 		{"zone next", s.ZoneNext},
-		{"zone problem", singleLine(s.ZoneProblem)},
+		{"zone problem", s.ZoneProblem},
 		{"mesh keys", meshKeysText(s.MeshKeys)},
 		{"seed", s.Seed},
 		{"peers", s.Peers},
@@ -65,15 +65,17 @@ func printStatus(w io.Writer, s node.Status) {
 		{"out to own zone", units.Rounded(s.BytesOut.Zone)},
 		{"out to other zones", units.Rounded(s.BytesOut.OtherZone)},
 		{"on disk", fmt.Sprintf("%s in %d blobs", units.Rounded(s.Store.Bytes), s.Store.Blobs)},
-		{"not kept on disk", notKeptText(s.NotKept)},
 	} {
 		if text := fmt.Sprint(row.value); text != "" {
-			fmt.Fprintf(w, "%s\t%s\n", row.label, text)
+			safetext.Fprintf(w, "%s\t%s\n", row.label, text)
 		}
 	}
+	if n := s.NotKept; n != nil {
+		safetext.Fprintf(w, "not kept on disk\tsince %s: %s\n\t-> %s\n", n.Since.Local().Format(time.DateTime), n.Why, n.Do)
+	}
 	if b := s.Storage; b != nil {
-		fmt.Fprintf(w, "bucket, reading\t%s\n", healthText(b.Read))
-		fmt.Fprintf(w, "bucket, writing\t%s, %d blobs waiting\n", healthText(b.Write), b.Pending)
+		safetext.Fprintf(w, "bucket, reading\t%s\n", healthText(b.Read))
+		safetext.Fprintf(w, "bucket, writing\t%s, %d blobs waiting\n", healthText(b.Write), b.Pending)
 	}
 	printHistory(w, &s.History)
 }
@@ -86,21 +88,13 @@ func meshKeysText(keys []node.MeshKey) string {
 	return cmp.Or(strings.Join(words, ", "), "none: this node does not connect to other hosts")
 }
 
-// notKeptText says why blobs are not kept on disk, "" if they are.
-func notKeptText(s *exchange.Shortage) string {
-	if s == nil {
-		return ""
-	}
-	return fmt.Sprintf("since %s: %s\n\t-> %s", s.Since.Local().Format(time.DateTime), singleLine(s.Why), singleLine(s.Do))
-}
-
 func healthText(h node.BucketHealth) string {
 	if h.Problem == "" {
 		return "works"
 	}
-	text := singleLine(h.Problem)
+	text := h.Problem
 	if h.Detail != "" {
-		text += ": " + singleLine(h.Detail)
+		text += ": " + h.Detail
 	}
 	return fmt.Sprintf("%s (failed %d times, next try in %s)", text, h.Failed, secondsText(h.Rest))
 }
@@ -111,13 +105,13 @@ func printHistory(w io.Writer, h *node.History) {
 		name string
 		node.Total
 	}{{"last 24 hours", h.Day}, {"last 30 days", h.Month}} {
-		fmt.Fprintf(w, "%s\t%s pulled, %s from registries; %d pulls, %d failed, %d slow\n", row.name,
+		safetext.Fprintf(w, "%s\t%s pulled, %s from registries; %d pulls, %d failed, %d slow\n", row.name,
 			units.Rounded(row.Pulled), units.Rounded(row.Origin), row.Pulls, row.Failed, row.Slow)
 	}
 	if h.Bypass != "" {
-		fmt.Fprintf(w, "bypass\t%s\n", troubleText(h.Bypass))
+		safetext.Fprintf(w, "bypass\t%s\n", troubleText(h.Bypass))
 	}
 	if h.Trouble != "" {
-		fmt.Fprintf(w, "trouble\t%s\n", troubleText(h.Trouble))
+		safetext.Fprintf(w, "trouble\t%s\n", troubleText(h.Trouble))
 	}
 }

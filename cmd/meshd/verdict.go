@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/node"
 )
 
@@ -25,7 +26,7 @@ const noTroubleFound = "A quick check found no trouble. `meshd doctor` checks th
 // printVerdict prints the first lines of `meshd status`: the size of the mesh, the share of bytes
 // from peers, and any trouble.
 func printVerdict(w io.Writer, s *node.Status) {
-	fmt.Fprintf(w, "%s %s\n", cli.MeshSize(s), peerShareText(s))
+	safetext.Fprintf(w, "%s %s\n", cli.MeshSize(s), peerShareText(s))
 	alone := s.Verdict.Alone
 	troubles := troublesOf(s)
 	switch {
@@ -39,7 +40,7 @@ func printVerdict(w io.Writer, s *node.Status) {
 		fmt.Fprintln(w, noTroubleFound)
 	}
 	for _, t := range troubles {
-		fmt.Fprintf(w, "Trouble: %s\n", singleLine(t))
+		safetext.Fprintf(w, "Trouble: %s\n", t)
 	}
 }
 
@@ -72,10 +73,10 @@ func isMistake(alone *node.Check) bool { return alone != nil && alone.Level != n
 // only how to get peers.
 func printAlone(w io.Writer, alone *node.Check) {
 	if isMistake(alone) {
-		fmt.Fprintf(w, "Trouble: no peer is connected. %s: %s\n", alone.What, singleLine(alone.Found))
+		safetext.Fprintf(w, "Trouble: no peer is connected. %s: %s\n", alone.What, alone.Found)
 	}
 	if alone != nil && alone.Do != "" {
-		fmt.Fprintf(w, "-> %s\n", singleLine(alone.Do))
+		safetext.Fprintf(w, "-> %s\n", alone.Do)
 	}
 }
 

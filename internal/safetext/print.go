@@ -24,13 +24,14 @@ func Fprintf(w io.Writer, format string, args ...any) (int, error) {
 // Multiline is a value or an error whose text has several lines on purpose.
 type Multiline interface{ Lines() []string }
 
-// Output is what a program on this host has printed. It keeps its lines, also as a wrapped error.
-type Output string
+// Block is text of this host that keeps its lines, such as advice or the output of a program. It is
+// an error too, so that errors can end with it.
+type Block string
 
-func (o Output) Error() string { return string(o) }
+func (b Block) Error() string { return string(b) }
 
 // Lines implements Multiline.
-func (o Output) Lines() []string { return strings.Split(string(o), "\n") }
+func (b Block) Lines() []string { return strings.Split(string(b), "\n") }
 
 // argument is an argument of Fprintf.
 type argument struct{ value any }

@@ -55,7 +55,7 @@ func TestOnlyTheProgramBreaksLines(t *testing.T) {
 		{"wrapped error", "%v", []any{fmt.Errorf("get %s: %w", "a\nb", foreign)}, "get a b: " + shown},
 		{"joined errors", "%v", []any{fmt.Errorf("get: %w", errors.Join(foreign, own))}, "get: " + shown + "\ntry later"},
 		{"line break before a cause", "%v", []any{fmt.Errorf("%s%w", "\n", own)}, " try later"},
-		{"output of a program", "%v", []any{fmt.Errorf("run: %w\n%w", own, Output("a\n\ab"))}, "run: try later\na\n\\u0007b"},
+		{"output of a program", "%v", []any{fmt.Errorf("run: %w\n%w", own, Block("a\n\ab"))}, "run: try later\na\n\\u0007b"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var got strings.Builder

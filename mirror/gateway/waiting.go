@@ -3,7 +3,6 @@ package gateway
 import (
 	"encoding/json"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 )
@@ -29,15 +28,13 @@ type Waiting struct {
 // maxWaiting is the maximum length of the value of a WaitHeader in bytes.
 const maxWaiting = 1 << 10
 
-// ParseWaiting parses the value of a WaitHeader. It refuses control characters, because terminals
-// show the result.
+// ParseWaiting parses the value of a WaitHeader.
 func ParseWaiting(value string) (Waiting, bool) {
 	var w Waiting
 	if len(value) > maxWaiting || json.Unmarshal([]byte(value), &w) != nil || w.Read < 0 {
 		return Waiting{}, false
 	}
-	unprintable := strings.ContainsFunc(w.Reader+w.Address, func(r rune) bool { return r <= ' ' || r > '~' })
-	return w, !unprintable
+	return w, true
 }
 
 // reportWaiting sends interim responses with the file's progress every waitEvery, if the client

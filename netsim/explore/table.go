@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"text/tabwriter"
+
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // Failed returns the verdicts with a broken promise.
@@ -27,7 +29,7 @@ func WriteTable(w io.Writer, verdicts []Verdict) error {
 		if len(v.Broken)+len(v.Conflicts)+len(v.LateZones) == 0 {
 			continue
 		}
-		if _, err := fmt.Fprintf(w, "%s: %v\n", v.Scenario, v); err != nil {
+		if _, err := safetext.Fprintf(w, "%s: %v\n", v.Scenario, v); err != nil {
 			return err
 		}
 	}
@@ -47,7 +49,7 @@ func WriteTable(w io.Writer, verdicts []Verdict) error {
 		writeRow(t, "without "+slowUplinks.name, usual)
 	}
 	writeRow(t, "all", verdicts)
-	fmt.Fprintf(t, "\nscore: %v\n", ScoreOf(verdicts))
+	safetext.Fprintf(t, "\nscore: %v\n", ScoreOf(verdicts))
 	return t.Flush()
 }
 
@@ -65,7 +67,7 @@ func writeRow(t io.Writer, name string, verdicts []Verdict) {
 	if len(verdicts) == 0 {
 		return
 	}
-	fmt.Fprintf(t, "%s\t%d\t%d\t", name, len(verdicts), len(Failed(verdicts)))
+	safetext.Fprintf(t, "%s\t%d\t%d\t", name, len(verdicts), len(Failed(verdicts)))
 	for _, p := range promises {
 		fmt.Fprint(t, len(only(verdicts, func(v Verdict) bool { return breaks(v.Broken, p) })), "\t")
 	}
@@ -80,10 +82,10 @@ func writeRow(t io.Writer, name string, verdicts []Verdict) {
 		}
 		overDirect, overBound = append(overDirect, v.LastS/v.DirectS), append(overBound, v.LastS/v.BoundS)
 	}
-	fmt.Fprintf(t, "%d\t%.2f\t%.2f\t%.2f\t%.2f\t",
+	safetext.Fprintf(t, "%d\t%.2f\t%.2f\t%.2f\t%.2f\t",
 		conflicts, copies, median(overDirect), slices.Max(overDirect), median(overBound))
 	s := ScoreOf(verdicts)
-	fmt.Fprintf(t, "%.3f\t%.2f\t%d\t\n", s.Copies, s.OverDirect, s.Late)
+	safetext.Fprintf(t, "%.3f\t%.2f\t%d\t\n", s.Copies, s.OverDirect, s.Late)
 }
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"text/tabwriter"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim"
 )
 
@@ -35,12 +36,12 @@ func WriteSystems(w io.Writer, pairs ...Pair) error {
 	fmt.Fprintln(t, "scenario\tsystem\truns\tbound s\tlast s\tlast/bound\tfirst byte s\tCPU s\tCPU s/GiB\torigin\tmost\tinto a zone\tcrossed\tfailed\tbusy\t")
 	for _, p := range pairs {
 		s := p.Simulated
-		fmt.Fprintf(t, "%s\t%s\t\t%.2f\t%.2f\t%.3f\t%.2f\t\t\t%.3f\t\t%.3f\t%.3f\t%d\t\t\n",
+		safetext.Fprintf(t, "%s\t%s\t\t%.2f\t%.2f\t%.3f\t%.2f\t\t\t%.3f\t\t%.3f\t%.3f\t%d\t\t\n",
 			s.Scenario, "simulator", s.BoundS, s.LastS, s.LastOverBound, s.FirstByteS, s.OriginCopies, s.ZoneCopiesMax,
 			s.CrossedCopies, s.Failed)
 		for _, r := range []*Result{p.Measured, p.Chain, p.Proxies, p.Direct} {
 			if r != nil {
-				fmt.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.3f\t%.2f\t%.1f\t%.1f\t%.3f\t%.3f\t%.3f\t%.3f\t%d\t%.0f %%\t\n",
+				safetext.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.3f\t%.2f\t%.1f\t%.1f\t%.3f\t%.3f\t%.3f\t%.3f\t%d\t%.0f %%\t\n",
 					r.Scenario, r.System, r.Runs, r.BoundS, r.LastS, r.LastOverBound, r.FirstByteS, r.CPUS, r.CPUPerGiB,
 					r.OriginCopies, r.OriginCopiesMost, r.ZoneCopiesMax, r.CrossedCopies, r.Failed, 100*r.CPUBusy)
 			}
@@ -119,20 +120,20 @@ func WriteComparison(w io.Writer, pairs ...Pair) error {
 	for _, p := range pairs {
 		name := p.Measured.Scenario
 		for _, f := range p.figures() {
-			fmt.Fprintf(t, "%s\t%s\t%.3f\t%.3f\t%s\n", name, f.name, f.sim, f.lab, f.error())
+			safetext.Fprintf(t, "%s\t%s\t%.3f\t%.3f\t%s\n", name, f.name, f.sim, f.lab, f.error())
 			name = ""
 		}
 		wire := 0.0
 		for _, c := range p.Measured.IntoZoneWire {
 			wire = max(wire, c)
 		}
-		fmt.Fprintf(t, "\tzone copies with headers, worst\t\t%.3f\t\n", wire)
+		safetext.Fprintf(t, "\tzone copies with headers, worst\t\t%.3f\t\n", wire)
 		for _, l := range p.Measured.Links {
-			fmt.Fprintf(t, "\tlink of %s: copies in, out\t\t%.2f, %.2f\t\n", l.Zone, l.InCopies, l.OutCopies)
-			fmt.Fprintf(t, "\tlink of %s: drops in, out\t\t%d, %d\t\n", l.Zone, l.InDrops, l.OutDrops)
+			safetext.Fprintf(t, "\tlink of %s: copies in, out\t\t%.2f, %.2f\t\n", l.Zone, l.InCopies, l.OutCopies)
+			safetext.Fprintf(t, "\tlink of %s: drops in, out\t\t%d, %d\t\n", l.Zone, l.InDrops, l.OutDrops)
 		}
-		fmt.Fprintf(t, "\tthe lab's router late, ms\t\t%.1f\t\n", 1000*p.Measured.RouterLateS)
-		fmt.Fprintf(t, "\tprocessors busy, with the lab\t\t%.0f %%, %.0f %%\t\n", 100*p.Measured.CPUBusy, 100*p.Measured.CPULab)
+		safetext.Fprintf(t, "\tthe lab's router late, ms\t\t%.1f\t\n", 1000*p.Measured.RouterLateS)
+		safetext.Fprintf(t, "\tprocessors busy, with the lab\t\t%.0f %%, %.0f %%\t\n", 100*p.Measured.CPUBusy, 100*p.Measured.CPULab)
 	}
 	return t.Flush()
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"text/tabwriter"
+
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // Contest is the result of RunContest.
@@ -36,7 +38,7 @@ func WriteContests(w io.Writer, all ...*Contest) error {
 	fmt.Fprintln(t, "scenario\tsystem\torigin\tlast s\tCPU s\tcontainerd\tfailed\torigin\tlast s\tCPU s\tcontainerd\twritten\tbusy\t")
 	for _, c := range all {
 		a, b := c.Together, c.Later
-		fmt.Fprintf(t, "%s\t%s\t%.2f\t%.1f\t%.1f\t%.1f\t%d\t%.2f\t%.1f\t%.1f\t%.1f\t%.2f\t%.0f %%\t\n", c.Scenario, c.System,
+		safetext.Fprintf(t, "%s\t%s\t%.2f\t%.1f\t%.1f\t%.1f\t%d\t%.2f\t%.1f\t%.1f\t%.1f\t%.2f\t%.0f %%\t\n", c.Scenario, c.System,
 			a.OriginCopies, a.LastS, a.CPUS, a.ContainerdCPUS, a.Failed+b.Failed, b.OriginCopies, b.LastS, b.CPUS, b.ContainerdCPUS, b.Written, 100*c.CPUBusy)
 	}
 	return t.Flush()

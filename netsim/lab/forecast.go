@@ -6,6 +6,7 @@ import (
 	"math"
 	"text/tabwriter"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim/plan"
 )
 
@@ -33,7 +34,7 @@ func (f *Forecast) Write(w io.Writer) (right bool, err error) {
 		if !(math.Abs(diff) <= most) {
 			right, mark = false, " !"
 		}
-		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%+.1f %%%s\n", name, planned, measured, 100*diff, mark)
+		safetext.Fprintf(t, "%s\t%.2f\t%.2f\t%+.1f %%%s\n", name, planned, measured, 100*diff, mark)
 	}
 	planned, m := &f.Plan.AsItIs, f.Measured
 	row("last host, s", planned.LastS, m.LastS, m.LastS, maxPlanTimeError)
@@ -42,6 +43,6 @@ func (f *Forecast) Write(w io.Writer) (right bool, err error) {
 		copies := m.IntoZone[z.Name]
 		row("into "+z.Name+", MB", float64(planned.Rollout.In[i])/1e6, copies*imageMB, max(copies, 1)*imageMB, maxPlanBytesError)
 	}
-	fmt.Fprintf(t, "processors busy\t\t%.0f %%\t\n", 100*m.CPUBusy)
+	safetext.Fprintf(t, "processors busy\t\t%.0f %%\t\n", 100*m.CPUBusy)
 	return right && m.Failed == 0, t.Flush()
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
@@ -164,7 +165,7 @@ func (l *labRun) logLevel() string {
 
 func (l *labRun) log(format string, args ...any) {
 	if l.opts.Progress != nil {
-		fmt.Fprintf(l.opts.Progress, "%s: %s\n", l.scenario.Name, fmt.Sprintf(format, args...))
+		safetext.Fprintf(l.opts.Progress, "%s: "+format+"\n", append([]any{l.scenario.Name}, args...)...)
 	}
 }
 
@@ -323,7 +324,7 @@ func (l *labRun) result(ctx context.Context, img *testbed.Image, c *clients, int
 		}
 	}
 	if len(r.Errors) > 0 {
-		l.log("%d pulls failed\n%s", len(r.Errors), l.hosts.failures(c.errs))
+		l.log("%d pulls failed\n%s", len(r.Errors), safetext.Block(l.hosts.failures(c.errs)))
 	}
 	return r
 }

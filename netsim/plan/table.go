@@ -3,10 +3,9 @@ package plan
 import (
 	"fmt"
 	"io"
-	"strings"
 	"text/tabwriter"
-	"unicode"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim"
 )
 
@@ -57,34 +56,24 @@ func (p *Plan) rows() []row {
 // WriteText writes the plan as a table, followed by its notes and its advice.
 func (p *Plan) WriteText(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintf(t, "%s\n\n", printable(p.title()))
+	safetext.Fprintf(t, "%s\n\n", p.title())
 	for _, r := range p.rows() {
 		if r.Cells == nil {
-			fmt.Fprintf(t, "%s\t\t\t\n", r.Label)
+			safetext.Fprintf(t, "%s\t\t\t\n", r.Label)
 			continue
 		}
-		fmt.Fprint(t, "  ", printable(r.Label))
+		safetext.Fprintf(t, "  %s", r.Label)
 		for _, cell := range r.Cells {
-			fmt.Fprint(t, "\t", printable(cell))
+			safetext.Fprintf(t, "\t%s", cell)
 		}
 		fmt.Fprintln(t)
 	}
 	for _, sentence := range append(p.Notes[:len(p.Notes):len(p.Notes)], p.Advice) {
 		if sentence != "" {
-			fmt.Fprintf(t, "\n%s\n", printable(sentence))
+			safetext.Fprintf(t, "\n%s\n", sentence)
 		}
 	}
 	return t.Flush()
-}
-
-// printable replaces control characters, so that names from other hosts cannot steer a terminal.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, s)
 }
 
 func size(n int64) string {

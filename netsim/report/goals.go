@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim/quantity"
 )
 
@@ -136,19 +137,19 @@ func WriteGoals(w io.Writer, rivals []string, rows ...Scored) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprint(t, "scenario\tnodes\tbound s\tmedian\tp99\tlast\tlast/bound\tlongest wait\torigin\tinto a zone\tcrossed\tdup\tfailed\twrong\tcontrol\twall s\t")
 	for _, name := range rivals {
-		fmt.Fprintf(t, "%s\torigin\t", name)
+		safetext.Fprintf(t, "%s\torigin\t", name)
 	}
 	fmt.Fprintln(t)
 	for _, row := range rows {
 		r, s := row.Result, row.Goals.scores(row.Result)
-		fmt.Fprintf(t, "%s\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%v\t%v\t%v\t%v\t%v\t%v\t%v\t%v\t%s\t%.1f\t", r.Scenario, r.Nodes, r.BoundS,
+		safetext.Fprintf(t, "%s\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%v\t%v\t%v\t%v\t%v\t%v\t%v\t%v\t%s\t%.1f\t", r.Scenario, r.Nodes, r.BoundS,
 			r.MedianS, r.P99S, r.LastS, s.last, s.wait, s.origin, s.zone, s.crossed, s.dup, s.failed, s.wrong, percentFigure.text(r.MessageShare), r.WallS)
 		for _, rival := range row.Rivals {
 			if rival == nil {
 				fmt.Fprint(t, "-\t-\t")
 				continue
 			}
-			fmt.Fprintf(t, "%.2f\t%.2f\t", rival.LastOverBound, rival.OriginCopies)
+			safetext.Fprintf(t, "%.2f\t%.2f\t", rival.LastOverBound, rival.OriginCopies)
 		}
 		fmt.Fprintln(t)
 	}
@@ -168,7 +169,7 @@ func (s *Scored) writeMissed(w io.Writer) error {
 		return err
 	}
 	for _, c := range s.Goals.Missed(s.Result) {
-		if _, err := fmt.Fprintf(w, "missed: %s %s: %s, goal %s\n", s.Result.Scenario, c.Field, c.Got, cmp.Or(c.Goal, "0")); err != nil {
+		if _, err := safetext.Fprintf(w, "missed: %s %s: %s, goal %s\n", s.Result.Scenario, c.Field, c.Got, cmp.Or(c.Goal, "0")); err != nil {
 			return err
 		}
 	}

@@ -9,13 +9,14 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"unicode"
 
 	"gonum.org/v1/plot/text"
 	"gonum.org/v1/plot/vg"
 	"gonum.org/v1/plot/vg/draw"
 	"gonum.org/v1/plot/vg/vgimg"
 	"gonum.org/v1/plot/vg/vgsvg"
+
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // Widths in a picture. Its height is that of its bands.
@@ -63,10 +64,7 @@ const maxTextLines = 4
 func wrap(s string, style text.Style, width vg.Length) []string {
 	var lines []string
 	line := ""
-	for _, r := range s {
-		if unicode.IsControl(r) {
-			r = ' '
-		}
+	for _, r := range safetext.Line(s) {
 		if style.Width(line+string(r)+"…") > width {
 			end := strings.LastIndexAny(line, " -") + 1
 			if end == 0 {

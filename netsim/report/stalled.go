@@ -25,16 +25,18 @@ func NewStalled(at time.Duration, why string, waits []string) *StalledError {
 	return &StalledError{At: at, Why: why, Waits: waits[:n], More: len(waits) - n}
 }
 
-func (e *StalledError) Error() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "stopped at %v: %s", e.At.Round(time.Millisecond), e.Why)
+func (e *StalledError) Error() string { return strings.Join(e.Lines(), "\n") }
+
+// Lines implements safetext.Multiline.
+func (e *StalledError) Lines() []string {
+	lines := []string{fmt.Sprintf("stopped at %v: %s", e.At.Round(time.Millisecond), e.Why)}
 	for _, w := range e.Waits {
-		b.WriteString("\n  " + w)
+		lines = append(lines, "  "+w)
 	}
 	if e.More > 0 {
-		fmt.Fprintf(&b, "\n  and %d more", e.More)
+		lines = append(lines, fmt.Sprintf("  and %d more", e.More))
 	}
-	return b.String()
+	return lines
 }
 
 // Progress is how far a run is.

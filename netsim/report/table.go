@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // JSON writes the result as one object. Two runs of the same scenario and seed give the same
@@ -29,7 +31,7 @@ func WriteTable(w io.Writer, results ...*Result) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "scenario\tsystem\tnodes\tbound s\tmedian\tp99\tlast\tlast/bound\torigin\tzone\tcrossed\tdup %\tctl %\tfirst byte\twait\tdone\tfailed\tkilled\twrong\twall s\tpartners\tmost\t")
 	for _, r := range results {
-		fmt.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%.3f\t%.3f\t%.3f\t%.3f\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%d\t%d\t%d\t%.1f\t%d\t%d\t\n",
+		safetext.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%.3f\t%.3f\t%.3f\t%.3f\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%d\t%d\t%d\t%.1f\t%d\t%d\t\n",
 			r.Scenario, r.System, r.Nodes, r.BoundS, r.MedianS, r.P99S, r.LastS, r.LastOverBound, r.OriginCopies, r.ZoneCopies,
 			r.CrossedCopies, 100*r.Duplicates, 100*r.MessageShare, r.FirstByteS, r.LongestWaitS, r.Completed+r.OthersCompleted, r.Failed, r.Killed, r.WrongBytes, r.WallS,
 			r.Partners, r.MostPartners)
@@ -45,7 +47,7 @@ func WriteTable(w io.Writer, results ...*Result) error {
 	for _, r := range results {
 		var title string
 		if len(results) > 1 {
-			title = r.Scenario + ", " + r.System + "\n"
+			title = r.Scenario + ", " + r.System
 		}
 		// The runs of sweeps and rollouts have a value in their names.
 		if r.Zones > 1 && (len(results) == 1 || strings.Contains(r.Scenario, "=")) {
@@ -60,10 +62,14 @@ func WriteTable(w io.Writer, results ...*Result) error {
 // writeZones writes a table with the times of each zone and the load of its pipes.
 func (r *Result) writeZones(w io.Writer, title string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "\n"+title+"zone\thosts\tmedian\tlast\tMB in\tpeak\tMB out\tpeak\t")
+	fmt.Fprintln(t)
+	if title != "" {
+		safetext.Fprintf(t, "%s\n", title)
+	}
+	fmt.Fprintln(t, "zone\thosts\tmedian\tlast\tMB in\tpeak\tMB out\tpeak\t")
 	for _, z := range r.ZoneTimes {
 		in, out := r.link("into "+z.Zone), r.link("out of "+z.Zone)
-		fmt.Fprintf(t, "%s\t%d\t%.2f\t%.2f\t%.1f\t%.0f %%\t%.1f\t%.0f %%\t\n", z.Zone, z.Hosts, z.MedianS, z.LastS,
+		safetext.Fprintf(t, "%s\t%d\t%.2f\t%.2f\t%.1f\t%.0f %%\t%.1f\t%.0f %%\t\n", z.Zone, z.Hosts, z.MedianS, z.LastS,
 			float64(in.Bytes)/1e6, 100*in.Peak, float64(out.Bytes)/1e6, 100*out.Peak)
 	}
 	return t.Flush()
@@ -86,7 +92,7 @@ func WriteSeeds(w io.Writer, groups ...[]*Result) error {
 	fmt.Fprintln(t, "scenario\tsystem\tseeds\tbound s\tmedian\tlast\tlast/bound\torigin\tzone\tcrossed\tdup %\tfailed\t")
 	for _, runs := range groups {
 		r := runs[0]
-		fmt.Fprintf(t, "%s\t%s\t%d\t", r.Scenario, r.System, len(runs))
+		safetext.Fprintf(t, "%s\t%s\t%d\t", r.Scenario, r.System, len(runs))
 		for _, f := range []struct {
 			format string
 			of     func(*Result) float64
@@ -123,7 +129,10 @@ func WriteHosts(w io.Writer, results ...*Result) error {
 	_ = c.Write([]string{"scenario", "system", "seed", "host", "zone", "arrival_s", "first_byte_s", "took_s", "state"}) // Error returns a failure
 	for _, r := range results {
 		for _, h := range r.Hosts {
-			line := []string{r.Scenario, r.System, strconv.FormatUint(r.Seed, 10), h.Name, h.Zone, seconds(h.Arrival), "", "", h.State}
+			line := []string{
+				safetext.Cell(r.Scenario), r.System, strconv.FormatUint(r.Seed, 10), safetext.Cell(h.Name), safetext.Cell(h.Zone),
+				seconds(h.Arrival), "", "", h.State,
+			}
 			if h.State == "done" {
 				line[6], line[7] = seconds(h.First), seconds(h.Took)
 			}
@@ -142,14 +151,14 @@ func seconds(s float64) string { return strconv.FormatFloat(s, 'f', 6, 64) }
 // writeVerdict writes why hosts gave up and why the run stopped early, if that happened.
 func (r *Result) writeVerdict(w io.Writer, name string) error {
 	for _, why := range slices.Sorted(maps.Keys(r.GaveUp)) {
-		if _, err := fmt.Fprintf(w, "%s: %d hosts gave up: %s\n", name, r.GaveUp[why], why); err != nil {
+		if _, err := safetext.Fprintf(w, "%s: %d hosts gave up: %s\n", name, r.GaveUp[why], why); err != nil {
 			return err
 		}
 	}
 	if r.Verdict == nil {
 		return nil
 	}
-	_, err := fmt.Fprintf(w, "%s: %v\n", name, r.Verdict)
+	_, err := safetext.Fprintf(w, "%s: %v\n", name, r.Verdict)
 	return err
 }
 

@@ -2,12 +2,15 @@ package testbed
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"syscall"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 const (
@@ -71,9 +74,9 @@ func (p *Process) Wait(ctx context.Context, done func(context.Context) error) er
 		}
 		select {
 		case <-p.Ended:
-			return fmt.Errorf("%s ended (%v):\n%s", p.Name, p.Err, p.Tail(4000))
+			return errors.Join(fmt.Errorf("%s ended (%v)", p.Name, p.Err), safetext.Block(p.Tail(4000)))
 		case <-ctx.Done():
-			return fmt.Errorf("%s: %w: %w\n%s", p.Name, context.Cause(ctx), err, p.Tail(1000))
+			return fmt.Errorf("%s: %w: %w\n%w", p.Name, context.Cause(ctx), err, safetext.Block(p.Tail(1000)))
 		case <-time.After(pollEvery):
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/gologshim"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/spec"
 )
@@ -90,7 +91,7 @@ func playWithProgress(t *testing.T, s *netsim.Scenario, w io.Writer) (*Result, e
 	go func() { // outside the bubble, where the clock is real
 		defer close(written)
 		for phase := range phases {
-			fmt.Fprintf(w, "%s, %.0f s: %s\n", s.Name, time.Since(began).Seconds(), phase)
+			safetext.Fprintf(w, "%s, %.0f s: %s\n", s.Name, time.Since(began).Seconds(), phase)
 		}
 	}()
 	result, err := Play(t, s, Options{Progress: func(phase string) { phases <- phase }})

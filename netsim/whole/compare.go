@@ -10,6 +10,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/report"
 )
@@ -55,7 +56,7 @@ func writeTable(w io.Writer, runs []*comparison) error {
 }
 
 func writeRow(t *tabwriter.Writer, r *netsim.Result, runBy, connections string) {
-	fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%.3f\t%.3f\t%.2f\t%.2f\t%d\t%d\t%s\t%.0f\t\n", r.Scenario, runBy, r.Nodes,
+	safetext.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%.3f\t%.3f\t%.2f\t%.2f\t%d\t%d\t%s\t%.0f\t\n", r.Scenario, runBy, r.Nodes,
 		r.Completed+r.OthersCompleted, r.Failed, r.OriginCopies, r.ZoneCopiesMax, r.MedianS, r.LastS,
 		r.Partners, r.MostPartners, connections, r.WallS)
 }
@@ -63,13 +64,13 @@ func writeRow(t *tabwriter.Writer, r *netsim.Result, runBy, connections string) 
 func (c *comparison) writeNotes(notes *strings.Builder) {
 	name := c.whole.Scenario
 	if c.policyErr != nil {
-		fmt.Fprintf(notes, "%s, policy alone: %v\n", name, c.policyErr)
+		safetext.Fprintf(notes, "%s, policy alone: %v\n", name, c.policyErr)
 	}
 	for _, why := range slices.Sorted(maps.Keys(c.whole.GaveUp)) {
-		fmt.Fprintf(notes, "%s: %d pulls failed: %s\n", name, c.whole.GaveUp[why], why)
+		safetext.Fprintf(notes, "%s: %d pulls failed: %s\n", name, c.whole.GaveUp[why], why)
 	}
 	for _, score := range c.missed() {
-		fmt.Fprintf(notes, "missed: %s %s: %v\n", name, score.Field, score)
+		safetext.Fprintf(notes, "missed: %s %s: %v\n", name, score.Field, score)
 	}
 }
 

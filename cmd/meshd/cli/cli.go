@@ -12,7 +12,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 )
 
-// Streams are the outputs of a command: Out for results, Err for progress and notes.
+// Streams are the outputs of a command: Out for results, Err for progress and notes. They pass no
+// control characters on; see package safetext for the ways to print.
 type Streams struct {
 	Out, Err io.Writer
 }

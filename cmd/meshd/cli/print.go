@@ -8,6 +8,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/node/api"
 	"github.com/meshd-project/meshd/node/doctor"
 )
@@ -16,9 +17,9 @@ import (
 func PrintChecks(out io.Writer, checks []doctor.Check) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, c := range checks {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", c.Level, c.What, SingleLine(c.Found))
+		safetext.Fprintf(w, "%s\t%s\t%s\n", c.Level, c.What, c.Found)
 		if c.Do != "" {
-			fmt.Fprintf(w, "\t\t-> %s\n", SingleLine(c.Do))
+			safetext.Fprintf(w, "\t\t-> %s\n", c.Do)
 		}
 	}
 	return w.Flush()
@@ -33,16 +34,6 @@ func MeshSize(s *api.Status) string {
 		return fmt.Sprintf("In a mesh of %d hosts.", s.Verdict.Hosts)
 	}
 	return fmt.Sprintf("In a mesh of which this node knows %d hosts.", s.Members+1)
-}
-
-// SingleLine replaces control characters, so that text from other hosts cannot break a table.
-func SingleLine(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f {
-			return ' '
-		}
-		return r
-	}, s)
 }
 
 var plainWord = regexp.MustCompile(`^[\w./:,=-]+$`)
@@ -63,7 +54,7 @@ func ShellLine(words ...string) string {
 // WriteSecret prints a secret. If w is a file, as with `meshd key new > mesh.key`, only its owner
 // may read it afterwards: nodes refuse secrets that others can read.
 func WriteSecret(w io.Writer, secret string) error {
-	if f, ok := w.(*os.File); ok {
+	if f, ok := safetext.Exact(w).(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 			if err := f.Chmod(0o600); err != nil {
 				return err

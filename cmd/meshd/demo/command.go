@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim/testbed"
 	"github.com/meshd-project/meshd/node"
 )
@@ -80,19 +81,19 @@ func (c *Command) Run(ctx context.Context, std cli.Streams) (err error) {
 func (c *Command) run(ctx context.Context, m *mesh, std cli.Streams) error {
 	var what content
 	if c.Model {
-		fmt.Fprintf(std.Err, "making a model of %v in %d files\n", c.Size, c.Layers)
+		safetext.Fprintf(std.Err, "making a model of %v in %d files\n", c.Size, c.Layers)
 		hub, err := newModel(int64(c.Size), c.Layers, c.ImageSeed)
 		if err != nil {
 			return err
 		}
 		m.hub, what = hub, hub
 	}
-	fmt.Fprintf(std.Err, "starting a registry and %d nodes in %d zones\n", c.Nodes, c.Zones)
+	safetext.Fprintf(std.Err, "starting a registry and %d nodes in %d zones\n", c.Nodes, c.Zones)
 	if err := m.start(ctx, c.Nodes, c.Zones, c.SeedsPerZone); err != nil {
 		return err
 	}
 	if !c.Model {
-		fmt.Fprintf(std.Err, "pushing an image of %v in %d layers\n", c.Size, c.Layers)
+		safetext.Fprintf(std.Err, "pushing an image of %v in %d layers\n", c.Size, c.Layers)
 		img, err := pushImage(ctx, m.registry.Addr, int64(c.Size), c.Layers, c.ImageSeed)
 		if err != nil {
 			return fmt.Errorf("push to the demo registry: %w", err)
@@ -100,10 +101,10 @@ func (c *Command) run(ctx context.Context, m *mesh, std cli.Streams) error {
 		what = image{img, m.registry}
 	}
 	page := "http://" + m.nodes[len(m.nodes)-1].Admin + "/"
-	fmt.Fprintf(std.Err, "watch it in a browser: %s\n", page)
+	safetext.Fprintf(std.Err, "watch it in a browser: %s\n", page)
 	if c.Open {
 		if err := exec.CommandContext(ctx, "xdg-open", page).Run(); err != nil {
-			fmt.Fprintf(std.Err, "cannot open a browser: %v\n", err)
+			safetext.Fprintf(std.Err, "cannot open a browser: %v\n", err)
 		}
 	}
 	before := what.sent()
@@ -113,7 +114,7 @@ func (c *Command) run(ctx context.Context, m *mesh, std cli.Streams) error {
 	r := newReport(what.String(), what.size(), results, what.sent()-before)
 	for _, x := range results {
 		if x.err != nil {
-			fmt.Fprintf(std.Err, "--- end of the log of %s\n%s", x.node.Name, x.node.Tail(3000))
+			safetext.Fprintf(std.Err, "--- end of the log of %s\n%s", x.node.Name, safetext.Block(x.node.Tail(3000)))
 		}
 	}
 	r.write(std.Out)

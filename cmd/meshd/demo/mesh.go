@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
 
@@ -75,17 +76,17 @@ func (m *mesh) stop() {
 // explain prints how to use the mesh that --keep leaves running.
 func (m *mesh) explain(w io.Writer) {
 	last := m.nodes[len(m.nodes)-1].Mirror
-	fmt.Fprintf(w, "\nThe mesh keeps running; Ctrl-C stops it. Pull by hand from any node:\n\n")
+	safetext.Fprintf(w, "\nThe mesh keeps running; Ctrl-C stops it. Pull by hand from any node:\n\n")
 	for _, n := range m.nodes {
-		fmt.Fprintf(w, "  %-7s mirror %s  status http://%s/v1/status\n", n.Name, n.Mirror, n.Admin)
+		safetext.Fprintf(w, "  %-7s mirror %s  status http://%s/v1/status\n", n.Name, n.Mirror, n.Admin)
 	}
-	fmt.Fprintf(w, "\nTheir logs and data are in %s.\n", m.dir)
+	safetext.Fprintf(w, "\nTheir logs and data are in %s.\n", m.dir)
 	if m.hub != nil {
-		fmt.Fprintf(w, "\n  HF_ENDPOINT=http://%s hf download %s\n", last, modelName)
+		safetext.Fprintf(w, "\n  HF_ENDPOINT=http://%s hf download %s\n", last, modelName)
 		return
 	}
 	ref := last + "/" + testbed.Repository + ":" + testbed.Tag
-	fmt.Fprintf(w, "\n  crane pull --insecure %s image.tar\n", ref)
-	fmt.Fprintf(w, "  skopeo copy --src-tls-verify=false docker://%s dir:image\n", ref)
-	fmt.Fprintf(w, "  docker pull %s\n", ref)
+	safetext.Fprintf(w, "\n  crane pull --insecure %s image.tar\n", ref)
+	safetext.Fprintf(w, "  skopeo copy --src-tls-verify=false docker://%s dir:image\n", ref)
+	safetext.Fprintf(w, "  docker pull %s\n", ref)
 }

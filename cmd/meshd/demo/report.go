@@ -7,6 +7,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // oneCopy is the highest number of copies that still counts as one, and needs no explanation in
@@ -85,7 +87,7 @@ func (r *report) explainExtra(w io.Writer) {
 		most = max(most, r.zoneCopies(z))
 	}
 	if most > oneCopy && r.verdict() == nil {
-		fmt.Fprintf(w, "%.1f %% more than one copy was fetched. When a peer is slow, as on a busy\n"+
+		safetext.Fprintf(w, "%.1f %% more than one copy was fetched. When a peer is slow, as on a busy\n"+
 			"machine, a node also asks another peer or the origin for the same piece.\n", 100*(most-1))
 	}
 }
@@ -105,7 +107,7 @@ func (r *report) write(w io.Writer) {
 		if x.err != nil {
 			verified = "NO"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", name, x.node.Zone, seconds(x.took), seconds(x.firstByte),
+		safetext.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", name, x.node.Zone, seconds(x.took), seconds(x.firstByte),
 			mebi(x.in.Disk), mebi(x.in.Zone), mebi(x.in.OtherZone), mebi(x.in.Origin), verified)
 	}
 	t.Flush()
@@ -114,7 +116,7 @@ func (r *report) write(w io.Writer) {
 	for _, z := range r.zones() {
 		copies = append(copies, fmt.Sprintf("%s %.2f", z, r.zoneCopies(z)))
 	}
-	fmt.Fprintf(w, "%s %s MiB: origin copies %.3f, copies into each zone: %s, from peers %.0f %%\n",
+	safetext.Fprintf(w, "%s %s MiB: origin copies %.3f, copies into each zone: %s, from peers %.0f %%\n",
 		r.what, mebi(r.size), r.originCopies(), strings.Join(copies, " "), 100*r.peerShare())
 }
 
@@ -138,7 +140,7 @@ func (r *report) verdict() error {
 	if len(failed) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the demo failed:\n  %s", strings.Join(failed, "\n  "))
+	return safetext.Block("the demo failed:\n  " + strings.Join(failed, "\n  "))
 }
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }

@@ -3,29 +3,28 @@ package get
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"time"
 	"unicode/utf8"
 
-	"github.com/mattn/go-isatty"
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 	"golang.org/x/sys/unix"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/mirror/gateway"
 )
 
 // NewProgress returns a Progress that writes JSON events if events is set, and otherwise draws a
 // bar on a terminal. Without a terminal it only reports a long wait.
 func NewProgress(w io.Writer, events bool, name string) Progress {
-	f, ok := w.(*os.File)
+	f := safetext.Terminal(w)
 	switch {
 	case events:
 		return &eventLines{enc: json.NewEncoder(w), name: name, began: time.Now(), size: -1}
-	case ok && isatty.IsTerminal(f.Fd()):
-		return &bar{name: name, out: f, all: mpb.New(mpb.WithOutput(f), mpb.WithWidth(40))}
+	case f != nil:
+		return &bar{name: safetext.Line(name), out: f, all: mpb.New(mpb.WithOutput(f), mpb.WithWidth(40))}
 	}
 	return &silent{name: name, out: w}
 }
@@ -43,7 +42,7 @@ type silent struct {
 func (s *silent) Wait(w *Wait) {
 	if w != nil && w.For >= silence && !s.said {
 		s.said = true
-		fmt.Fprintf(s.out, "meshd: %s: %v\n", s.name, w)
+		safetext.Fprintf(s.out, "meshd: %s: %v\n", s.name, w)
 	}
 }
 
@@ -73,7 +72,7 @@ func (b *bar) Wait(w *Wait) {
 	if w != nil {
 		line = waitLine(b.name, w, columns(b.out))
 	}
-	fmt.Fprintf(b.out, "\r\x1b[K%s", line)
+	safetext.Fprintf(b.out, "\r\x1b[K%s", line)
 }
 
 // columns returns the width of a terminal.
@@ -88,7 +87,7 @@ func columns(f *os.File) int {
 // waitLine returns a line of less than columns characters. If it is too long, the start of the
 // name is cut off.
 func waitLine(name string, w *Wait, columns int) string {
-	shown, rest := []rune(name), ": "+w.String()
+	shown, rest := []rune(name), ": "+safetext.Line(w.String())
 	if most := max(columns-1-utf8.RuneCountInString(rest), 10); len(shown) > most {
 		shown = append([]rune{'…'}, shown[len(shown)-most+1:]...)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/setup"
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // clients are the container clients of this host.
@@ -57,7 +58,7 @@ func (c clients) runSetup(ctx context.Context, offer setup.Offer) error {
 	cmd.Env = append(os.Environ(), c.admin.Environment()...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", commandLine(offer), err, bytes.TrimSpace(out))
+		return fmt.Errorf("%s: %w\n%w", commandLine(offer), err, safetext.Block(bytes.TrimSpace(out)))
 	}
 	c.user.tell("Ran: %s", commandLine(offer))
 	for line := range strings.SplitSeq(string(out), "\n") {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/node/api"
 	"github.com/meshd-project/meshd/node/config"
 )
@@ -185,12 +186,12 @@ func (j *joining) connect(ctx context.Context, change *change) (checks meshCheck
 	}
 	checks.print(j.user)
 	if stuck := change.restore(); stuck != nil {
-		return nil, fmt.Errorf("%w\nJoin could not put the old files back: %w", err, stuck)
+		return nil, errors.Join(err, safetext.Block("Join could not put the old files back:"), stuck)
 	}
 	if change.resume(steady, service, wasActive) != nil {
-		return nil, fmt.Errorf("%w\nThe old key and settings are back, but the node does not start with them. To see why, run: sudo meshd doctor", err)
+		return nil, errors.Join(err, safetext.Block("The old key and settings are back, but the node does not start with them. To see why, run: sudo meshd doctor"))
 	}
-	return nil, fmt.Errorf("%w\nThe key and the settings are as before, and so are this host's pulls", err)
+	return nil, errors.Join(err, safetext.Block("The key and the settings are as before, and so are this host's pulls"))
 }
 
 // enable makes the node start at boot. A package for rpm leaves that to the operator.

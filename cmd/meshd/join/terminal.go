@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/textfile"
 )
 
@@ -20,10 +21,7 @@ const maxInput = 64 << 10
 
 var errInterrupted = errors.New("interrupted")
 
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
+func isTerminal(w io.Writer) bool { return safetext.Terminal(w) != nil }
 
 // readInvitation asks for the invitation if in is a terminal, and otherwise reads it from in.
 func readInvitation(ctx context.Context, in *os.File, prompts io.Writer) (invitation, error) {
@@ -31,7 +29,7 @@ func readInvitation(ctx context.Context, in *os.File, prompts io.Writer) (invita
 	fd := int(in.Fd())
 	if before, err := term.MakeRaw(fd); err == nil {
 		defer term.Restore(fd, before) //nolint:errcheck // nothing else could be done
-		read = func() ([]byte, error) { return askForInvitation(in, prompts) }
+		read = func() ([]byte, error) { return askForInvitation(in, safetext.Exact(prompts)) }
 	}
 	text, err := unlessInterrupted(ctx, read)
 	if err != nil {
@@ -105,7 +103,7 @@ type user struct {
 	canAsk bool
 }
 
-func (u user) tell(format string, args ...any) { fmt.Fprintf(u.out, format+"\n", args...) }
+func (u user) tell(format string, args ...any) { safetext.Fprintf(u.out, format+"\n", args...) }
 
 // The choices that end a question. The capital letter is the answer that Enter gives.
 const (
@@ -125,7 +123,7 @@ func (u user) agrees(ctx context.Context, question, choices string) bool {
 	}
 	defer tty.Close()
 	discardTypedAhead(tty)
-	fmt.Fprintf(tty, "%s %s ", question, choices)
+	safetext.Fprintf(tty, "%s %s ", safetext.Block(question), choices)
 	line, err := unlessInterrupted(ctx, func() ([]byte, error) { return bufio.NewReader(tty).ReadBytes('\n') })
 	if err != nil {
 		fmt.Fprintln(tty)

@@ -13,6 +13,7 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -72,12 +73,12 @@ func (c *common) allowFound(w io.Writer, h host, p plan, clients []client) edit 
 	}
 	switch {
 	case err != nil:
-		fmt.Fprintf(w, "note: the registries that the node allows are unchanged: %v\n", err)
+		safetext.Fprintf(w, "note: the registries that the node allows are unchanged: %v\n", err)
 		return edit{}
 	case len(allowed) > 0:
 		printAllowed(w, allowed)
 		if !exists(h.path(h.dataDir)) {
-			fmt.Fprintf(w, "note: only root can read that list, because the node's --data-dir %s does not exist. If the node runs as another user, repeat this command while it runs, with its --data-dir\n", h.dataDir)
+			safetext.Fprintf(w, "note: only root can read that list, because the node's --data-dir %s does not exist. If the node runs as another user, repeat this command while it runs, with its --data-dir\n", h.dataDir)
 		}
 	case e.changes():
 		fmt.Fprintln(w, "the registries that this setup had allowed are no longer allowed")
@@ -86,7 +87,7 @@ func (c *common) allowFound(w io.Writer, h host, p plan, clients []client) edit 
 }
 
 func printAllowed(w io.Writer, registries []string) {
-	fmt.Fprintf(w, "allowed for preheats, pins and the tag checks of peers: %s\n", strings.Join(registries, ", "))
+	safetext.Fprintf(w, "allowed for preheats, pins and the tag checks of peers: %s\n", strings.Join(registries, ", "))
 }
 
 // foundRegistries returns the registries of the flags, of root's logins, and of the settings and
@@ -177,7 +178,7 @@ func (c *registryCommand) takeBack(w io.Writer, h host, registries []string) err
 		changed = changed || e.changes()
 	}
 	if changed {
-		fmt.Fprintf(w, "no longer allowed by setup: %s\n", strings.Join(registries, ", "))
+		safetext.Fprintf(w, "no longer allowed by setup: %s\n", strings.Join(registries, ", "))
 	}
 	fmt.Fprintln(w, "note: the node still checks tags for peers in a registry from which it already knows public tags (docs/registries.md)")
 	fmt.Fprintln(w, "note: the next setup of a client allows a registry again if it finds it in the host's logins, settings or images")
@@ -211,7 +212,7 @@ func (c *registryCommand) try(ctx context.Context, w io.Writer, registry string)
 	var result doctor.ProbeResult
 	err := c.Do(ctx, http.MethodPost, "/v1/doctor/registry", doctor.Probe{Registry: registry}, &result)
 	if err != nil {
-		fmt.Fprintf(w, "it is not checked whether the node reaches %s: %v\n", registry, err)
+		safetext.Fprintf(w, "it is not checked whether the node reaches %s: %v\n", registry, err)
 		return nil
 	}
 	return judgeProbe(w, registry, result)
@@ -229,9 +230,9 @@ func judgeProbe(w io.Writer, registry string, result doctor.ProbeResult) error {
 	case result.Status == http.StatusTooManyRequests, result.Status >= http.StatusInternalServerError:
 		return fmt.Errorf("the node cannot read from %s now: that registry responds with %d. %s", registry, result.Status, stays)
 	case result.Status == http.StatusForbidden:
-		fmt.Fprintf(w, "%s responds with 403 for a test image: it may refuse this host, or only hide which images exist. To find out, run `meshd doctor` on another host that has pulled from it\n", registry)
+		safetext.Fprintf(w, "%s responds with 403 for a test image: it may refuse this host, or only hide which images exist. To find out, run `meshd doctor` on another host that has pulled from it\n", registry)
 	default:
-		fmt.Fprintf(w, "the node reaches %s\n", registry)
+		safetext.Fprintf(w, "the node reaches %s\n", registry)
 	}
 	return nil
 }

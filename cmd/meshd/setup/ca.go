@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/sudo"
 	"github.com/meshd-project/meshd/node"
 )
@@ -72,7 +73,7 @@ func (c *caShow) Run(std cli.Streams) error {
 		return err
 	}
 	fmt.Fprintln(std.Err, path)
-	_, err = std.Out.Write(data)
+	_, err = safetext.Exact(std.Out).Write(data)
 	return err
 }
 
@@ -125,17 +126,17 @@ func (c *caInstall) putFile(std cli.Streams, path string, data []byte) (bool, er
 	case err != nil:
 		return false, withSudoAdvice(err)
 	case bytes.Equal(old, data):
-		fmt.Fprintf(std.Out, "%s: nothing to do\n", path)
+		safetext.Fprintf(std.Out, "%s: nothing to do\n", path)
 		return false, nil
 	case old != nil && !isCA(old):
 		return false, fmt.Errorf("%s is not a certificate of meshd: the file is not changed", path)
 	case !cli.MayWriteIn(filepath.Dir(target(path))):
 		return false, needsRoot(path)
 	case c.Undo:
-		fmt.Fprintf(std.Out, "%s: removed\n", path)
+		safetext.Fprintf(std.Out, "%s: removed\n", path)
 		return true, errors.Join(removeFile(path), removeEmpty(filepath.Dir(path)))
 	}
-	fmt.Fprintf(std.Out, "%s: written\n", path)
+	safetext.Fprintf(std.Out, "%s: written\n", path)
 	return true, writeFile(path, data, nil)
 }
 
@@ -178,7 +179,7 @@ func (c *caInstall) system(ctx context.Context, std cli.Streams, data []byte) er
 			update = s.undo
 		}
 		if c.Root != "/" {
-			fmt.Fprintf(std.Out, "then run there: %s\n", strings.Join(update, " "))
+			safetext.Fprintf(std.Out, "then run there: %s\n", strings.Join(update, " "))
 			return nil
 		}
 		return c.update(ctx, std, update)
@@ -190,7 +191,7 @@ func (c *caInstall) update(ctx context.Context, std cli.Streams, program []strin
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
 	if out, err := sudo.Command(ctx, program[0], program[1:]...).CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w\n%s", strings.Join(program, " "), err, out)
+		return fmt.Errorf("%s: %w\n%w", strings.Join(program, " "), err, safetext.Block(out))
 	}
 	fmt.Fprintln(std.Out, "Restart docker, containerd and CRI-O: they read the system's certificates when they start.")
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // Directories for hosts.toml. containerd 2.2 and later read both if config_path is not set.
@@ -47,7 +48,7 @@ func containerd(h host, config string, notes io.Writer) ([]part, error) {
 	}
 	for _, name := range []string{"k3s", "rke2"} {
 		if exists(h.path("/var/lib/rancher/" + name + "/agent")) {
-			fmt.Fprintf(notes, "note: the containerd of %s does not read %s: name the mirror %s in /etc/rancher/%s/registries.yaml\n", name, c[0].path, h.url(), name)
+			safetext.Fprintf(notes, "note: the containerd of %s does not read %s: name the mirror %s in /etc/rancher/%s/registries.yaml\n", name, c[0].path, h.url(), name)
 		}
 	}
 	dirs := filepath.SplitList(c.configPath())
@@ -64,7 +65,7 @@ func containerd(h host, config string, notes io.Writer) ([]part, error) {
 		return nil, err
 	}
 	if len(dirs) > 1 {
-		fmt.Fprintf(notes, "note: config_path has several directories. For pulls by Kubernetes, containerd 2.1 and later read the list as one directory name, "+
+		safetext.Fprintf(notes, "note: config_path has several directories. For pulls by Kubernetes, containerd 2.1 and later read the list as one directory name, "+
 			"unless use_local_image_pull is true: move all files to %s and name only that directory\n", dirs[0])
 	}
 	parts := hostsParts(h, dirs)
@@ -160,7 +161,7 @@ func warnUnread(h host, w io.Writer) {
 	for _, name := range registryDirs(h.path(dockerCertsDir)) {
 		isCovered := slices.Contains(h.dockersFolders(h.path(defaultCertsDir)), registryOfFolder(name))
 		if !isCovered && !exists(h.path(filepath.Join(defaultCertsDir, name))) {
-			fmt.Fprintf(w, "note: containerd does not read %s with this setup: if it needs these settings, copy them to %s\n",
+			safetext.Fprintf(w, "note: containerd does not read %s with this setup: if it needs these settings, copy them to %s\n",
 				h.path(filepath.Join(dockerCertsDir, name)), h.path(filepath.Join(defaultCertsDir, name)))
 		}
 	}

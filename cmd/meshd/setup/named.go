@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -81,7 +82,7 @@ func readLogin(ctx context.Context, source, registry string) (string, error) {
 func (n namedRegistries) printPrice(w io.Writer, client string) {
 	for _, registry := range n.list() {
 		if n[registry] != "" {
-			fmt.Fprintf(w, "note: all users of this %s pull from %s with %s, even without a login of their own\n", client, registry, accountOf(n[registry]))
+			safetext.Fprintf(w, "note: all users of this %s pull from %s with %s, even without a login of their own\n", client, registry, accountOf(n[registry]))
 		}
 	}
 }
@@ -97,9 +98,9 @@ func (n namedRegistries) warnOfExpiry(w io.Writer, source string) {
 		switch stored, listed := readLogins(files...)[registry]; {
 		case n[registry] == "":
 		case expiresSoon(n[registry]):
-			fmt.Fprintf(w, "warning: the login for %s will expire soon, often within hours. %s\n", registry, then)
+			safetext.Fprintf(w, "warning: the login for %s will expire soon, often within hours. %s\n", registry, then)
 		case listed && stored == "":
-			fmt.Fprintf(w, "warning: the login for %s is from a credential helper, so it may expire within hours. %s\n", registry, then)
+			safetext.Fprintf(w, "warning: the login for %s is from a credential helper, so it may expire within hours. %s\n", registry, then)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 const (
@@ -38,7 +39,7 @@ func registries(h host, f registriesFlags, reload string, notes io.Writer) (part
 			continue
 		}
 		if file := configured.entry(name).file; file != "" {
-			fmt.Fprintf(notes, "note: %s already configures %s, so setup skips it\n", file, name)
+			safetext.Fprintf(notes, "note: %s already configures %s, so setup skips it\n", file, name)
 			continue
 		}
 		whole, _ := signed.of(name)
@@ -50,7 +51,7 @@ func registries(h host, f registriesFlags, reload string, notes io.Writer) (part
 				invalid = errors.Join(invalid, err)
 			case part != name && isSigned == whole:
 			case isSigned:
-				fmt.Fprintf(notes, "note: policy.json wants signed images of %s. podman and CRI-O find these signatures only without a mirror, "+
+				safetext.Fprintf(notes, "note: policy.json wants signed images of %s. podman and CRI-O find these signatures only without a mirror, "+
 					"so setup adds none for them. The proxy of meshd brings them into the mesh (--proxy-rule)\n", part)
 				lines = append(lines, "[[registry]]", fmt.Sprintf("location = %q", part))
 			default:
@@ -118,6 +119,6 @@ func addRegistries(path string, old []byte, lines []string) ([]byte, error) {
 // warnApptainer says what the mirrors mean for Apptainer, which reads the same files. It warns on
 // every host, because Apptainer often comes from a module that is not on root's PATH.
 func warnApptainer(h host, notes io.Writer) {
-	fmt.Fprintf(notes, "note: Apptainer uses these mirrors too, and never falls back to the registry. Its pulls fail while meshd is stopped, "+
+	safetext.Fprintf(notes, "note: Apptainer uses these mirrors too, and never falls back to the registry. Its pulls fail while meshd is stopped, "+
 		"and private ones until its user runs: apptainer registry login --username USER@REGISTRY docker://%s\n", h.addr)
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // fromBestToWorst orders the ways.
@@ -42,7 +44,7 @@ func printRoutes(out io.Writer, routes []Route) {
 				reasons = append(reasons, r.reasonOfClient(namesClients))
 			}
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", registry, public, private, cmp.Or(strings.Join(reasons, "; "), "-"))
+		safetext.Fprintf(w, "%s\t%s\t%s\t%s\n", registry, public, private, cmp.Or(strings.Join(reasons, "; "), "-"))
 	}
 	w.Flush()
 	printRemedies(out, routes)
@@ -90,11 +92,11 @@ func printClients(out io.Writer, routes []Route) {
 	for _, who := range slices.Sorted(maps.Keys(best)) {
 		switch best[who].PublicWay {
 		case Mesh:
-			fmt.Fprintf(out, "%s uses the mirror\n", who)
+			safetext.Fprintf(out, "%s uses the mirror\n", who)
 		case AfterReload:
-			fmt.Fprintf(out, "%s does not use the mirror yet. After the reload, run: meshd doctor\n", who)
+			safetext.Fprintf(out, "%s does not use the mirror yet. After the reload, run: meshd doctor\n", who)
 		case NotChecked:
-			fmt.Fprintf(out, "it is not checked whether %s uses the mirror\n", who)
+			safetext.Fprintf(out, "it is not checked whether %s uses the mirror\n", who)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/netsim"
@@ -138,7 +139,7 @@ func fileName(name string) string {
 		switch {
 		case r == ' ', r == '=', r == '/', r == '\\':
 			return '-'
-		case r == '[', r == ']', r < ' ':
+		case r == '[', r == ']', unicode.IsControl(r):
 			return -1
 		}
 		return r

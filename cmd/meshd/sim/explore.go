@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/explore"
 )
@@ -128,7 +129,7 @@ func (c *exploreCommand) shrink(ctx context.Context, std cli.Streams, failed []e
 		if err := writeFleet(file, f); err != nil {
 			return err
 		}
-		fmt.Fprintf(std.Err, "%s: %s\n", file, f.About)
+		safetext.Fprintf(std.Err, "%s: %s\n", file, f.About)
 	}
 	return nil
 }

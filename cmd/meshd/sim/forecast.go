@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/lab"
 )
@@ -24,7 +25,7 @@ func (c *labCommand) forecast(ctx context.Context, std cli.Streams, runs []*nets
 		if c.JSON {
 			table, err = std.Err, printJSON(std, f)
 		} else {
-			_, err = fmt.Fprintln(std.Out, f.Scenario)
+			_, err = safetext.Fprintf(std.Out, "%s\n", f.Scenario)
 		}
 		if err != nil {
 			return err

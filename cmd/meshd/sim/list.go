@@ -1,11 +1,11 @@
 package sim
 
 import (
-	"fmt"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim"
 )
 
@@ -20,7 +20,7 @@ func (listCommand) Run(std cli.Streams) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(t, "%s\t%s\n", name, strings.TrimSpace(runs[0].About))
+		safetext.Fprintf(t, "%s\t%s\n", name, strings.TrimSpace(runs[0].About))
 	}
 	return t.Flush()
 }

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/mattn/go-isatty"
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim"
 )
 
@@ -28,10 +28,7 @@ type progress struct {
 }
 
 func newProgress(w io.Writer) *progress {
-	if f, ok := w.(*os.File); ok && isatty.IsTerminal(f.Fd()) {
-		return &progress{out: f}
-	}
-	return &progress{}
+	return &progress{out: safetext.Terminal(w)}
 }
 
 func (b *progress) begin(label string) { b.label, b.began = label, time.Now() }
@@ -43,7 +40,7 @@ func (b *progress) show(p netsim.Progress) {
 	b.now.Store(&p)
 	if b.bar == nil {
 		b.all = mpb.New(mpb.WithOutput(b.out), mpb.WithWidth(32))
-		b.bar = b.all.AddBar(p.Total, mpb.BarRemoveOnComplete(), mpb.PrependDecorators(decor.Name(b.label+" ")),
+		b.bar = b.all.AddBar(p.Total, mpb.BarRemoveOnComplete(), mpb.PrependDecorators(decor.Name(safetext.Line(b.label)+" ")),
 			mpb.AppendDecorators(decor.Percentage(), decor.Any(func(decor.Statistics) string {
 				return fmt.Sprintf("  %.1f s simulated, %d hosts to go", b.now.Load().Virtual.Seconds(), b.now.Load().Open)
 			})))
