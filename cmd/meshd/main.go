@@ -15,6 +15,7 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/join"
 	"github.com/meshd-project/meshd/cmd/meshd/setup"
 	"github.com/meshd-project/meshd/cmd/meshd/sim"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/node"
 )
 
@@ -60,6 +61,10 @@ type commands struct {
 }
 
 func main() {
+	if err := cleanLogs(); err != nil { // libraries log their errors in every command
+		safetext.Fprintf(os.Stderr, "meshd: %v\n", err)
+		os.Exit(exitFailed)
+	}
 	os.Exit(run(os.Args[1:], cli.Streams{Out: os.Stdout, Err: os.Stderr}))
 }
 
@@ -70,7 +75,7 @@ func run(args []string, std cli.Streams) int {
 	exited := -1
 	parser, err := newParser(&cmds, std, func(code int) { exited = code })
 	if err != nil {
-		fmt.Fprintf(std.Err, "meshd: %v\n", err)
+		safetext.Fprintf(std.Err, "meshd: %v\n", err)
 		return exitFailed
 	}
 	if complete(parser.Model, std) {
@@ -95,7 +100,7 @@ func run(args []string, std cli.Streams) int {
 		if errors.As(err, &usage) {
 			return usageError(std, err)
 		}
-		fmt.Fprintf(std.Err, "meshd: %v\n", explainStoppedService(ctx, err))
+		safetext.Fprintf(std.Err, "meshd: %v\n", explainStoppedService(ctx, err))
 		var coded interface{ ExitCode() int }
 		if errors.As(err, &coded) {
 			return coded.ExitCode()
@@ -106,7 +111,7 @@ func run(args []string, std cli.Streams) int {
 }
 
 func usageError(std cli.Streams, err error) int {
-	fmt.Fprintf(std.Err, "meshd: %v\n", err)
+	safetext.Fprintf(std.Err, "meshd: %v\n", err)
 	var parse *kong.ParseError
 	if errors.As(err, &parse) && parse.Context != nil && parse.Context.Command() == "" {
 		fmt.Fprintln(std.Err, "meshd: see meshd --help")

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
+	"github.com/meshd-project/meshd/internal/textfile"
 )
 
 // A host may accept images only if they are signed. policy.json says for which images, and
@@ -102,7 +102,7 @@ func attachments(h host) (scopes, error) {
 				Use *bool `yaml:"use-sigstore-attachments"`
 			}
 		}
-		if err := yaml.Unmarshal(data, &conf); err != nil {
+		if err := textfile.UnmarshalYAML(data, &conf); err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
 		for scope, c := range conf.Docker {
