@@ -3,9 +3,9 @@
 # mesh.key. Then run this as root:
 #
 #   echo MESHD_IMAGE=localhost/meshd:v1.2.0 > .env
-#   chown 65532 mesh.key; chmod 600 mesh.key
+#   chmod 600 mesh.key
 #   BOOTSTRAP=10.0.0.1:65003 docker compose up -d
-#   docker compose run --rm --user 0 --volume /etc/docker:/host/etc/docker meshd setup docker --root /host
+#   docker compose run --rm --volume /etc/docker:/host/etc/docker meshd setup docker --root /host
 #   systemctl reload docker
 services:
   meshd:
@@ -14,8 +14,11 @@ services:
     restart: unless-stopped
     read_only: true
     cap_drop: [ALL]
+    # Clients use port 16, and Docker gives a capability only to root. The other two let root use
+    # the data directory, which belongs to the image's user.
+    cap_add: [NET_BIND_SERVICE, DAC_OVERRIDE, FOWNER]
     security_opt: [no-new-privileges]
-    user: 65532:65532
+    user: "0"
     command: run --mesh-key=/run/secrets/mesh.key
     environment:
       MESHD_BOOTSTRAP: ${BOOTSTRAP:-}

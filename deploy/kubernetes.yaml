@@ -90,7 +90,7 @@ spec:
             - --until-stopped
             - --root=/host
             - --certs-dir=/etc/containerd/certs.d
-            - --mirror-addr=127.0.0.1:65001
+            - --mirror-addr=127.0.0.1:16
           env:
             - {name: MESHD_MIRRORS_FROM, value: /etc/containerd/certs.d}
           resources:
@@ -143,11 +143,14 @@ spec:
               cpu: 100m
               memory: 160Mi
           securityContext:
-            runAsUser: 0   # root owns the directory on the host; the pod has no other rights of root
+            runAsUser: 0   # root owns the directory on the host; of root's other rights, the pod only has that to a port below 1024
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             capabilities:
-              drop: [ALL]
+              add:
+              - NET_BIND_SERVICE
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
             seccompProfile:
               type: RuntimeDefault
           volumeMounts:
@@ -246,7 +249,7 @@ spec:
             - --until-stopped
             - --root=/host
             - --certs-dir=/etc/containerd/certs.d
-            - --mirror-addr=127.0.0.1:65001
+            - --mirror-addr=127.0.0.1:16
           env:
             - {name: MESHD_MIRRORS_FROM, value: /etc/containerd/certs.d}
           resources:
@@ -300,11 +303,14 @@ spec:
               cpu: 100m
               memory: 160Mi
           securityContext:
-            runAsUser: 0   # root owns the directory on the host; the pod has no other rights of root
+            runAsUser: 0   # root owns the directory on the host; of root's other rights, the pod only has that to a port below 1024
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             capabilities:
-              drop: [ALL]
+              add:
+              - NET_BIND_SERVICE
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
             seccompProfile:
               type: RuntimeDefault
           volumeMounts:

@@ -1,4 +1,4 @@
-# Settings of the node on this host. All are optional. By default, clients pull through 127.0.0.1:65001.
+# Settings of the node on this host. All are optional. By default, clients pull through 127.0.0.1:16.
 # Each key is a flag of `meshd run` without the leading dashes. `man meshd` describes them all.
 # The service sets data-dir and mesh-key by flags, which override this file.
 # After a change, run: systemctl restart meshd

@@ -15,7 +15,7 @@
 //	listeners   the open ports                     listen.go
 //	upstream    the client for registries          upstream.go, setupfiles.go, tunnel.go
 //	front       mirror, hub, gateway and proxy     front.go, port.go, proxy.go, files.go, hub.go,
-//	                                               grantsfile.go
+//	                                               grantsfile.go, passwords.go
 //	servers     HTTP servers, and their end        servers.go, downloads.go, admin.go, ready.go,
 //	                                               systemd.go, successor.go
 //

@@ -45,7 +45,7 @@ type servers struct {
 	mirrorConns, modelsConns, adminConns *sockets.ConnLimit
 	// Each of these is closed when its server accepts no more connections. Those for clients are nil
 	// until serveClients.
-	mirrorStopped, modelsStopped, adminStopped chan struct{}
+	mirrorStopped, privilegedStopped, modelsStopped, adminStopped chan struct{}
 
 	running       *errgroup.Group // all that answer requests
 	serving       context.Context // ends when one of them has failed, or all have ended
@@ -119,6 +119,9 @@ func (s *servers) servePreheat(server *http.Server) {
 func (s *servers) serveClients() {
 	s.clientsServed.Do(func() {
 		s.mirrorStopped = s.serve("mirror", s.mirror, s.listeners.mirror)
+		if s.listeners.privileged != nil {
+			s.privilegedStopped = s.serve("mirror", s.mirror, s.listeners.privileged)
+		}
 		s.running.Go(s.proxy.Serve)
 		if s.models != nil {
 			s.modelsStopped = s.serve("models address", s.models, s.listeners.models)
@@ -156,6 +159,9 @@ func (s *servers) finishClients(ctx context.Context) {
 	var all sync.WaitGroup
 	if s.mirrorStopped != nil {
 		all.Go(func() { s.finishAccepted(ctx, s.mirror, s.listeners.mirror, s.mirrorStopped, s.mirrorConns) })
+	}
+	if s.privilegedStopped != nil {
+		all.Go(func() { s.finishAccepted(ctx, s.mirror, s.listeners.privileged, s.privilegedStopped, s.mirrorConns) })
 	}
 	if s.modelsStopped != nil {
 		all.Go(func() { s.finishAccepted(ctx, s.models, s.listeners.models, s.modelsStopped, s.modelsConns) })

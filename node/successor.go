@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/mirroraddr"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/internal/systemd"
 	"github.com/meshd-project/meshd/mirror/hub"
@@ -25,7 +26,9 @@ const (
 // flag. The other sockets close, because peers and operators should notice at once that the node
 // is down.
 func clientAddresses(cfg *Config) map[string]string {
-	return map[string]string{"mirror-addr": cfg.Mirror.Addr, "models-addr": cfg.Mirror.ModelsAddr}
+	return map[string]string{
+		"mirror-addr": cfg.Mirror.Addr, privilegedFlag: mirroraddr.PrivilegedFor(cfg.Mirror.Addr), "models-addr": cfg.Mirror.ModelsAddr,
+	}
 }
 
 // inherit takes over the sockets of the previous process. Call it only after the first reads from

@@ -55,6 +55,9 @@ func (d *doctorCommand) routeRows(ctx context.Context) (rows []checkRow) {
 	if runtimes.NeedRoot {
 		return []checkRow{{Check: node.Check{Level: node.Skipped, What: "route", Found: "run doctor as root to see which pulls use the mesh"}}}
 	}
+	for _, check := range runtimes.CheckPort() {
+		rows = append(rows, checkRow{Check: check})
+	}
 	for _, route := range runtimes.Routes(ctx) {
 		rows = append(rows, checkRow{route.Check(), &route})
 	}

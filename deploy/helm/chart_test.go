@@ -217,9 +217,13 @@ func checkRights(t *testing.T, pod corev1.PodSpec) {
 	t.Helper()
 	for _, c := range pod.Containers {
 		s := c.SecurityContext
+		var needed []corev1.Capability
+		if pod.HostNetwork && c.Name == "meshd" {
+			needed = append(needed, "NET_BIND_SERVICE")
+		}
 		if s == nil || s.Privileged != nil || s.ReadOnlyRootFilesystem == nil || !*s.ReadOnlyRootFilesystem ||
-			s.AllowPrivilegeEscalation == nil || *s.AllowPrivilegeEscalation || len(s.Capabilities.Add) > 0 || !slices.Contains(s.Capabilities.Drop, "ALL") {
-			t.Errorf("container %s has too many rights: %+v", c.Name, s)
+			s.AllowPrivilegeEscalation == nil || *s.AllowPrivilegeEscalation || !slices.Equal(s.Capabilities.Add, needed) || !slices.Contains(s.Capabilities.Drop, "ALL") {
+			t.Errorf("container %s has the wrong rights: %+v", c.Name, s)
 		}
 	}
 }

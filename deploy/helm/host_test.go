@@ -73,6 +73,14 @@ func TestPodsGetTheNameServersAndMirrorsOfTheirNode(t *testing.T) {
 	}
 }
 
+func TestContainerdGetsThePrivilegedPortUnlessTheOperatorHasChosenOne(t *testing.T) {
+	for values, want := range map[string]string{"": "16", "ports:\n  mirror: 700": "700"} {
+		if !strings.Contains(string(render(t, valuesFile(t, values), "v1.35.0")), "- --mirror-addr=127.0.0.1:"+want+"\n") {
+			t.Errorf("with %q, containerd does not get port %s", values, want)
+		}
+	}
+}
+
 func TestKeepInZoneReachesTheConfiguration(t *testing.T) {
 	for file, want := range map[string]bool{"examples/cloud.yaml": true, "examples/defaults.yaml": false} {
 		if strings.Contains(string(render(t, file, "v1.35.0")), "keep-in-zone: true") != want {

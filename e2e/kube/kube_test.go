@@ -113,7 +113,7 @@ func (r release) checkMesh() {
 			return err
 		})
 		r.eventually(hostsFile, func() error {
-			return n.command("grep", "-q", "127.0.0.1:65001", hostsFile).Run()
+			return n.command("grep", "-q", "127.0.0.1:16", hostsFile).Run()
 		})
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/fileperm"
+	"github.com/meshd-project/meshd/internal/mirroraddr"
 )
 
 const (
@@ -58,11 +59,11 @@ type Mirror struct {
 	Obstacle string
 }
 
-// HasPort reports whether the mirror is at this port. meshd recognises itself in a list by the
-// port, because clients have many names for its host.
+// HasPort reports whether the mirror is at this port of a node, or at the node's second one. meshd
+// recognises itself in a list by the port, because clients have many names for its host.
 func (m Mirror) HasPort(port string) bool {
 	u, err := url.Parse(m.URL)
-	return err == nil && u.Port() == port
+	return err == nil && mirroraddr.SameNode(u.Port(), port)
 }
 
 // Files are the clients' settings on a host.

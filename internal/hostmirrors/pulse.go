@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/mirroraddr"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
@@ -32,7 +33,7 @@ var (
 )
 
 // processHeader is set to the value of process in the responses of this process at /v2/.
-const processHeader = "Meshd-Process"
+const processHeader = mirroraddr.ProcessHeader
 
 var process = rand.Text()
 

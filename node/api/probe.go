@@ -13,6 +13,7 @@ import (
 func (a *API) hostSettings(context.Context) any {
 	return doctor.HostSettings{
 		Host: hostName(), MirrorAddr: a.MirrorAddr, MirrorsFrom: a.Config.Origin.MirrorsFrom, SetupDir: a.Config.Origin.SetupDir,
+		PrivilegedAddr: a.PrivilegedAddr,
 	}
 }
 

@@ -75,6 +75,9 @@ type Node struct {
 	Proxied  func(registry string) bool // whether its own proxy serves a registry from the mesh
 
 	MirrorAddr, DataAddr string // that the node listens on
+	PrivilegedAddr       string // the mirror's second address, "" if the node has none
+
+	LastExposedPassword func() *ExposedPassword // returns nil if there was none
 
 	Own       *p2p.OwnAddrs
 	Reach     *reach.Reach
@@ -97,7 +100,7 @@ func (n *Node) Examine(ctx context.Context) []Check {
 	defer cancel()
 	checks := []func(context.Context) []Check{
 		n.checkReady, n.checkIdentity, n.checkSettings, n.checkMesh, n.checkListing, n.checkSplit, n.checkAddresses, n.checkClocks, n.checkPackets, n.checkPorts,
-		n.checkDisk, n.checkBucket, n.checkClients, n.checkSnapshotter, n.checkUnpack, n.checkDataDir, n.checkZone, n.checkRegistries,
+		n.checkPasswords, n.checkDisk, n.checkBucket, n.checkClients, n.checkSnapshotter, n.checkUnpack, n.checkDataDir, n.checkZone, n.checkRegistries,
 		n.checkCredentials, n.checkReads, n.checkPulls, n.checkBypasses, n.checkCacheSize, n.checkLimits, n.checkNeighbourTables,
 	}
 	results := make([][]Check, len(checks))

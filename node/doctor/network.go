@@ -21,6 +21,9 @@ import (
 func (n *Node) checkPorts(ctx context.Context) []Check {
 	type port struct{ flag, addr string }
 	ports := []port{{"mirror-addr", n.MirrorAddr}, {"data-addr", n.DataAddr}}
+	if n.PrivilegedAddr != "" {
+		ports = slices.Insert(ports, 0, port{"mirror-addr", n.PrivilegedAddr})
+	}
 	for _, a := range n.Host.Network().ListenAddresses() {
 		if _, addr, err := manet.DialArgs(a); err == nil {
 			ports = append(ports, port{"p2p-addr", addr})

@@ -23,6 +23,8 @@ type HostSettings struct {
 	MirrorAddr  string   `json:"mirror_addr"`
 	MirrorsFrom []string `json:"mirrors_from"`
 	SetupDir    string   `json:"setup_dir"`
+	// PrivilegedAddr is the mirror's second address, which clients should prefer.
+	PrivilegedAddr string `json:"privileged_addr,omitempty"`
 }
 
 // Probe is the body of POST /v1/doctor/registry.

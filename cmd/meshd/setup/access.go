@@ -19,11 +19,15 @@ func onlyFor(uid int) *access { return &access{uid, os.Getegid(), 0o600} }
 func accessOf(files ...string) *access {
 	for _, file := range files {
 		if info, err := os.Stat(file); err == nil {
-			owner := info.Sys().(*syscall.Stat_t)
-			return &access{int(owner.Uid), int(owner.Gid), info.Mode().Perm()}
+			return accessIn(info)
 		}
 	}
 	return &access{os.Geteuid(), os.Getegid(), 0o644}
+}
+
+func accessIn(info fs.FileInfo) *access {
+	owner := info.Sys().(*syscall.Stat_t)
+	return &access{int(owner.Uid), int(owner.Gid), info.Mode().Perm()}
 }
 
 func (a *access) apply(f *os.File) error {

@@ -52,6 +52,7 @@ func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) err
 		h.files = filesAfter(edits)
 	}
 	h.reloads = reloadsOf(edits)
+	h.warnOfPlainPort(std.Out)
 	clients := p.clients(h)
 	edits = append(edits, c.allowFound(std.Out, h, p, clients))
 	routes := c.probe(ctx, h, withCallersRoutes(ctx, h, clients, p.family, ""))
@@ -84,7 +85,7 @@ func (c *common) probe(ctx context.Context, h host, routes []Route) []Route {
 	}
 	node, ok := hostOfNode(ctx, &c.AdminFlags)
 	switch {
-	case ok && node.port() == h.port():
+	case ok && node.isNode(h.addr):
 		probeAll(ctx, &c.AdminFlags, routes)
 	case !ok && slices.ContainsFunc(routes, Route.needsNode) && c.isOldNode(ctx):
 		for i, r := range routes {

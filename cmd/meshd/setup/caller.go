@@ -1,13 +1,17 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/sudo"
@@ -24,10 +28,13 @@ type routesCommand struct {
 	SetupDir    string
 	Family      string // of clients, see findClients
 	Repository  string // see routesOf
+	Pipe        bool   // write to reportPipe, and add the logins
 }
 
-// report is a route as routesCommand prints it. It may have the user's login, so it goes only
-// through a pipe to the process under sudo.
+// reportPipe is the file descriptor that leads to the process under sudo.
+const reportPipe = 3
+
+// report is a route as routesCommand prints it. It has the user's login only in reportPipe.
 type report struct {
 	Route
 	Why, Advice                  string
@@ -47,16 +54,24 @@ func (c *routesCommand) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	h.forCaller = true
+	out := std.Out
+	if c.Pipe {
+		syscall.CloseOnExec(reportPipe) // a client that lives on would keep it open
+		out = os.NewFile(reportPipe, "pipe")
+	}
 	clients, _ := findClients(ctx, h, c.Family)
 	var reports []report
 	for _, r := range routesOf(ctx, h, clients, c.Repository) {
+		if !c.Pipe {
+			r.login = ""
+		}
 		reports = append(reports, report{
 			Route: r, Why: r.why, Advice: r.advice, LoggedIn: r.loggedIn, Outdated: r.outdated,
 			UnprovedWhy: r.unproved.why, UnprovedCommand: r.unproved.command,
 			Login: r.login, NewLogin: r.newLogin, SharedLogin: r.sharedLogin, Insecure: r.insecure,
 		})
 	}
-	return json.NewEncoder(std.Out).Encode(reports)
+	return json.NewEncoder(out).Encode(reports)
 }
 
 // withCallersRoutes returns the routes of some clients, and under sudo also those of the caller's
@@ -97,12 +112,8 @@ func (r Route) addsNothingTo(root Route) bool {
 func callersRoutes(ctx context.Context, h host, caller sudo.Caller, family, repository string) (routes []Route) {
 	ctx, cancel := context.WithTimeout(ctx, 2*proofTimeout)
 	defer cancel()
-	out, err := caller.Command(ctx, ownProgram(), "setup", "routes", "--mirror-addr", h.addr, "--mirrors-from", strings.Join(h.mirrorsFrom, ";"),
-		"--setup-dir", h.setupDir, "--family", family, "--repository", repository).Output()
-	var reports []report
-	if err == nil {
-		err = json.Unmarshal(out, &reports)
-	}
+	reports, err := readReports(ctx, caller.Command(ctx, ownProgram(), "setup", "routes", "--pipe", "--mirror-addr", h.addr,
+		"--mirrors-from", strings.Join(h.mirrorsFrom, ";"), "--setup-dir", h.setupDir, "--family", family, "--repository", repository))
 	if err != nil {
 		return []Route{{
 			Client: "clients", User: caller.Username, Registry: "docker.io", PublicWay: NotChecked, PrivateWay: NotChecked,
@@ -119,6 +130,22 @@ func callersRoutes(ctx context.Context, h host, caller sudo.Caller, family, repo
 		routes = append(routes, r)
 	}
 	return routes
+}
+
+// readReports runs a routesCommand, and returns what it writes to reportPipe.
+func readReports(ctx context.Context, cmd *exec.Cmd) (reports []report, err error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	cmd.ExtraFiles = []*os.File{w}
+	if err := errors.Join(cmd.Start(), w.Close()); err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, func() { _ = r.Close() })()
+	err = json.NewDecoder(r).Decode(&reports)
+	return reports, cmp.Or(cmd.Wait(), err)
 }
 
 // routeOf converts the report to a Route whose commands run as the caller.

@@ -18,6 +18,11 @@ func certificateLines(dir string, deleted ...string) []string {
 	return certificateLinesFrom(dir, dir, deleted...)
 }
 
+// dependsOnNames returns the note for a new hosts.toml that names the certificates in dir.
+func dependsOnNames(registry, dir string) string {
+	return "pulls from " + registry + " now depend on the names of the certificates in " + dir + ": run setup again when you add, rename or remove one"
+}
+
 // certificatesFor returns the settings for the hosts.toml of a registry's folder.
 func certificatesFor(dir string) []string { return certificateLinesFrom(certificateFolder(dir), dir) }
 
@@ -30,7 +35,7 @@ func certificateFolder(dir string) string {
 	if !isContainerds || filepath.Base(dir) == defaultFolder {
 		return dir
 	}
-	if isUsersFolder(dir) || exists(filepath.Join(dir, caName)) {
+	if !isOwnLink(dir) && (isUsersFolder(dir) || exists(filepath.Join(dir, caName))) {
 		return dir
 	}
 	dockers := host{}.ownFolder(root+dockerCertsDir, registryOfFolder(filepath.Base(dir)))

@@ -18,12 +18,13 @@ type Command struct {
 	Podman     podmanCommand     `cmd:"" help:"Make podman, buildah and skopeo pull through meshd (registries.conf.d)."`
 	Crio       crioCommand       `cmd:"" help:"Make CRI-O pull through meshd (registries.conf.d)."`
 	Registry   registryCommand   `cmd:"" help:"Allow a registry on this host's node: for preheats and pins, and to check its tags for other hosts, which they need in an outage."`
+	Move       moveCommand       `cmd:"" help:"Move all that setup has written, and podman's logins, from port 65001 to the privileged port 16. The package does that in an upgrade."`
 	Routes     routesCommand     `cmd:"" hidden:"" help:"Print the routes of this user's clients for the process that runs under sudo."`
 }
 
 // common has the flags that all subcommands of `meshd setup` share, whichever client they set up.
 type common struct {
-	MirrorAddr  string   `env:"MESHD_MIRROR_ADDR" default:"${mirror_addr}" placeholder:"HOST:PORT" help:"Mirror address of the node (default ${default})."`
+	MirrorAddr  string   `env:"MESHD_MIRROR_ADDR" placeholder:"HOST:PORT" help:"Address at which clients reach the node (default 127.0.0.1:16, or 127.0.0.1:65001 if the running node lacks that port)."`
 	MirrorsFrom []string `env:"MESHD_MIRRORS_FROM" sep:";" placeholder:"PATH" help:"The node's --mirrors-from setting, if you have changed it."`
 	SetupDir    string   `env:"MESHD_SETUP_DIR" placeholder:"DIR" help:"The node's --setup-dir setting, if you have changed it."`
 	CopyProxy   bool     `help:"Let the node use the client's HTTP proxy, with its password."`
@@ -53,12 +54,15 @@ type containerdCommand struct {
 
 // Run sets containerd up.
 func (c *containerdCommand) Run(ctx context.Context, std cli.Streams) error {
-	h, err := c.host()
+	h, err := c.findHost(ctx)
 	if err != nil {
 		return err
 	}
 	return holdingOutput(std, func(std cli.Streams) error {
 		if c.UntilStopped && !c.DryRun && !c.Undo {
+			if err := checkPrivilegedPort(ctx, h.local); err != nil {
+				return err
+			}
 			return c.keepUntilStopped(ctx, std, h)
 		}
 		return c.setUp(ctx, std, h)
@@ -137,7 +141,7 @@ type podmanCommand struct {
 
 // Run sets podman, buildah and skopeo up.
 func (c *podmanCommand) Run(ctx context.Context, std cli.Streams) error {
-	h, err := c.host()
+	h, err := c.findHost(ctx)
 	if err != nil {
 		return err
 	}
@@ -159,7 +163,7 @@ type crioCommand struct {
 
 // Run sets CRI-O up.
 func (c *crioCommand) Run(ctx context.Context, std cli.Streams) error {
-	h, err := c.host()
+	h, err := c.findHost(ctx)
 	if err != nil {
 		return err
 	}
@@ -187,6 +191,9 @@ func (c *common) registries(ctx context.Context, std cli.Streams, h host, f regi
 	}
 	p.parts = parts
 	p.named = f.named()
+	if !c.Undo && !h.podmanNamesAddress() {
+		p.prepare = func() error { h.copyLogins(std.Out); return nil }
+	}
 	if h.userDir == "" {
 		r.NamedInsecure = sortedSet(r.NamedInsecure, registriesOf(f.Insecure))
 		r.Insecure = sortedSet(insecure, r.NamedInsecure)

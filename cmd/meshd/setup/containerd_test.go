@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	hostsBlock = "# begin: meshd setup\n[host.\"http://127.0.0.1:65001\"]\n  capabilities = [\"pull\", \"resolve\"]\n# end: meshd setup\n"
+	hostsBlock = "# begin: meshd setup\n[host.\"http://127.0.0.1:16\"]\n  capabilities = [\"pull\", \"resolve\"]\n# end: meshd setup\n"
 	newConfig  = "# begin: meshd setup\nversion = 2\n[plugins.\"io.containerd.grpc.v1.cri\".registry]\n" +
 		"  config_path = \"/etc/containerd/certs.d\"\n# end: meshd setup\n"
 )
@@ -228,6 +228,11 @@ func TestContainerdWithSeveralDirectories(t *testing.T) {
 	}
 }
 
+// podAddr is not the default, at which a pod would look for another program on this machine.
+const podAddr = "127.0.0.1:700"
+
+var podBlock = strings.Replace(hostsBlock, onLoopback, podAddr, 1)
+
 // A pod keeps the mirror in hosts.toml for as long as it runs.
 func TestContainerdUntilStopped(t *testing.T) {
 	root := t.TempDir()
@@ -235,7 +240,7 @@ func TestContainerdUntilStopped(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	ended := make(chan error, 1)
-	c := containerdCommand{common: common{MirrorAddr: "127.0.0.1:65001", Root: root}, CertsDir: "/etc/containerd/certs.d", UntilStopped: true}
+	c := containerdCommand{common: common{MirrorAddr: podAddr, Root: root}, CertsDir: "/etc/containerd/certs.d", UntilStopped: true}
 	reader, writer := io.Pipe()
 	go func() {
 		ended <- c.Run(ctx, cli.Streams{Out: writer, Err: writer})
@@ -244,7 +249,7 @@ func TestContainerdUntilStopped(t *testing.T) {
 	out := bufio.NewScanner(reader)
 	for out.Scan() && out.Text() != "no restart needed" { // the last line that setup prints
 	}
-	if got, err := os.ReadFile(hosts); err != nil || string(got) != hostsBlock {
+	if got, err := os.ReadFile(hosts); err != nil || string(got) != podBlock {
 		t.Errorf("while it runs: %v\n%s", err, got)
 	}
 	stop()
@@ -264,7 +269,7 @@ func TestContainerdSetupComesBack(t *testing.T) {
 	hosts := filepath.Join(root, "etc/containerd/certs.d/_default/hosts.toml")
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
-		c := containerdCommand{common: common{MirrorAddr: "127.0.0.1:65001", Root: root}, CertsDir: "/etc/containerd/certs.d", UntilStopped: true}
+		c := containerdCommand{common: common{MirrorAddr: podAddr, Root: root}, CertsDir: "/etc/containerd/certs.d", UntilStopped: true}
 		ended := make(chan error)
 		go func() { ended <- c.Run(ctx, cli.Streams{Out: io.Discard, Err: io.Discard}) }()
 		synctest.Wait()
@@ -273,7 +278,7 @@ func TestContainerdSetupComesBack(t *testing.T) {
 		}
 		time.Sleep(keepInterval)
 		synctest.Wait()
-		if got, err := os.ReadFile(hosts); err != nil || string(got) != hostsBlock {
+		if got, err := os.ReadFile(hosts); err != nil || string(got) != podBlock {
 			t.Errorf("after it was removed: %v\n%s", err, got)
 		}
 		stop()
@@ -302,7 +307,7 @@ func TestPodKeepsTheLoginOfItsHost(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
-	c := containerdCommand{common: common{MirrorAddr: "127.0.0.1:65001", Root: h.root}, CertsDir: defaultCertsDir, UntilStopped: true}
+	c := containerdCommand{common: common{MirrorAddr: podAddr, Root: h.root}, CertsDir: defaultCertsDir, UntilStopped: true}
 	if err := c.Run(ctx, cli.Streams{Out: io.Discard, Err: io.Discard}); err != nil {
 		t.Fatal(err)
 	}
@@ -311,4 +316,30 @@ func TestPodKeepsTheLoginOfItsHost(t *testing.T) {
 			t.Errorf("%s has a hosts.toml: %v, want %v", registry, got, want)
 		}
 	}
+}
+
+func TestPodFollowsARenamedCertificate(t *testing.T) {
+	root := t.TempDir()
+	dir := filepath.Join(root, defaultCertsDir, "lab.test")
+	tree{"ca.crt": "x"}.write(t, dir)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithCancel(t.Context())
+		c := containerdCommand{common: common{MirrorAddr: podAddr, Root: root}, CertsDir: defaultCertsDir, UntilStopped: true}
+		ended := make(chan error)
+		go func() { ended <- c.Run(ctx, cli.Streams{Out: io.Discard, Err: io.Discard}) }()
+		synctest.Wait()
+		if err := os.Rename(filepath.Join(dir, "ca.crt"), filepath.Join(dir, "new.crt")); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(keepInterval)
+		synctest.Wait()
+		got, err := os.ReadFile(filepath.Join(dir, hostsFile))
+		if !strings.Contains(string(got), `ca = ["new.crt"]`) || !strings.Contains(string(got), podAddr) {
+			t.Errorf("after the renaming: %v\n%s", err, got)
+		}
+		stop()
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
 }

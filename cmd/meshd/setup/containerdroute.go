@@ -30,11 +30,7 @@ func newContainerdRouter(ctx context.Context, h host, config, certsDir string) c
 		host: h, loggedIn: readLogins(append(h.dockerConfigs(), h.path(kubeletLogins))...).registries(),
 		images: func() []string { return daemons.ContainerdImages(ctx) },
 	}
-	c.config, _ = readContainerd(h, config) // setup reports errors
-	for i, f := range c.config {
-		text, _ := h.files.read(f.path)
-		c.config[i].doc, _ = decodeTOML(f.path, text) // with setup's block
-	}
+	c.config = h.containerdInForce(config)
 	dirs := filepath.SplitList(c.config.configPath())
 	switch {
 	case certsDir != "":
@@ -51,6 +47,16 @@ func newContainerdRouter(ctx context.Context, h host, config, certsDir string) c
 		c.proxy = daemons.ProxyOf(ctx, "containerd", "containerd")
 	}
 	return c
+}
+
+// containerdInForce returns a config.toml and its imports as containerd reads them, with setup's block.
+func (h host) containerdInForce(file string) containerdConfig {
+	config, _ := readContainerd(h, file) // setup reports errors
+	for i, f := range config {
+		text, _ := h.files.read(f.path)
+		config[i].doc, _ = decodeTOML(f.path, text)
+	}
+	return config
 }
 
 // forNerdctl returns the router of nerdctl, which has folders of its own and ignores config_path.

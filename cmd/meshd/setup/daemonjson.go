@@ -91,6 +91,35 @@ func removeMirror(path string, old []byte, url string) ([]byte, error) {
 	return v.Pack(), nil
 }
 
+// removeMirrors is removeMirror for several URLs.
+func removeMirrors(path string, text []byte, urls []string) (_ []byte, err error) {
+	for _, url := range urls {
+		if text, err = removeMirror(path, text, url); err != nil {
+			return nil, err
+		}
+	}
+	return text, nil
+}
+
+// replaceMirror puts the URL to in the place of from in the list of mirrors, unless the list has it
+// already.
+func replaceMirror(path string, old []byte, from, to string) ([]byte, error) {
+	v, root, err := parseJSON(path, old)
+	if err != nil || member(root, mirrorsKey) < 0 {
+		return old, err
+	}
+	list, err := mirrors(path, root, member(root, mirrorsKey))
+	if err != nil {
+		return nil, err
+	}
+	n := indexOf(list, from)
+	if n < 0 || indexOf(list, to) >= 0 {
+		return removeMirror(path, old, from)
+	}
+	list.Elements[n].Value = hujson.String(to)
+	return v.Pack(), nil
+}
+
 // setMember gives a key this JSON text as its value, or removes the key if the text is "".
 func setMember(path string, old []byte, key, text string) ([]byte, error) {
 	if len(bytes.TrimSpace(old)) == 0 {

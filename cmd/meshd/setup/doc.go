@@ -22,6 +22,8 @@
 //	needsroot.go        what a user without sudo is told
 //	probe.go            --check, and whether the mirror responds
 //	ca.go               meshd ca
+//	move.go             meshd setup move: from one of the node's two ports to the other
+//	movelogins.go       the copies of podman's logins for the new port
 //
 // docker and containerd:
 //

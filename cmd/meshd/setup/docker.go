@@ -24,7 +24,7 @@ type dockerCommand struct {
 
 // Run sets docker up.
 func (c *dockerCommand) Run(ctx context.Context, std cli.Streams) error {
-	h, err := c.host()
+	h, err := c.findHost(ctx)
 	if err != nil {
 		return err
 	}
@@ -232,36 +232,45 @@ func (d dockerSetup) mirrorParts(old, r record, proxies layer, notes io.Writer) 
 	return append([]part{p}, d.hostsParts(old, r, position{}, listed, notes)...)
 }
 
-// daemonPart returns the part that adds the mirror to daemon.json. For a rootless docker, it
-// replaces the address that meshd has in the other network.
+// daemonPart returns the part that adds the mirror to daemon.json. It replaces the address with the
+// node's other port if that is from setup. For a rootless docker, it also replaces the address
+// that meshd has in the other network.
 func (d dockerSetup) daemonPart(at position) part {
 	path := d.install.daemon
-	withoutFormer := func(change func([]byte) ([]byte, error)) func([]byte) ([]byte, error) {
-		return orUTF16(path, func(text []byte) (_ []byte, err error) {
-			if d.install.rootless && d.formerURL() != "" {
-				text, err = removeMirror(path, text, d.formerURL())
-			}
-			if err != nil {
-				return nil, err
-			}
-			return change(text)
-		})
+	var former []string
+	if d.install.rootless {
+		former = d.formerURLs()
 	}
+	add := func(text []byte) ([]byte, error) {
+		text, err := removeMirrors(path, text, former)
+		if err != nil {
+			return nil, err
+		}
+		if d.hasOtherPort(path, text) {
+			return d.moveMirror(path, text)
+		}
+		return addMirror(path, text, d.url(), at.last)
+	}
+	remove := func(text []byte) ([]byte, error) { return removeMirrors(path, text, slices.Concat(former, d.urls())) }
 	return part{
 		path: path, reload: d.install.reload, reloadAfterUndo: d.install.restart, unmarked: true, note: at.note,
-		add:    withoutFormer(func(old []byte) ([]byte, error) { return addMirror(path, old, d.url(), at.last) }),
-		remove: withoutFormer(func(old []byte) ([]byte, error) { return removeMirror(path, old, d.url()) }),
+		add: orUTF16(path, add), remove: orUTF16(path, remove),
 	}
+}
+
+// daemonText returns the content of a daemon.json as UTF-8.
+func daemonText(path string) []byte {
+	data, _ := readFile(path) // the edit reports errors
+	text, _ := textfile.Decode(data)
+	return text
 }
 
 // positionInDaemon returns where meshd belongs in a daemon.json. Setup does not move an existing
 // entry there, because it cannot tell its own entry from the user's.
 func positionInDaemon(h host, path string) position {
-	data, _ := readFile(path) // the edit reports errors
-	text, _ := textfile.Decode(data)
-	list := listInDaemon(path, text)
+	list := listInDaemon(path, daemonText(path))
 	at := h.positionIn(list)
-	switch i := slices.IndexFunc(list.mirrors, func(m hostmirrors.Mirror) bool { return m.URL == h.url() }); {
+	switch i := slices.IndexFunc(list.mirrors, func(m hostmirrors.Mirror) bool { return slices.Contains(h.urls(), m.URL) }); {
 	case i == 0 && at.last:
 		return position{note: "meshd is first in " + path + ", but does not read through all mirrors there: run setup with --undo and then again to see why"}
 	case i > 0 && !at.last:

@@ -14,7 +14,7 @@ const daemonJSON = "etc/docker/daemon.json"
 
 // Undo removes the mirror only if setup has added it.
 func TestDockerUndoKeepsMirrorsOfTheUser(t *testing.T) {
-	const byHand = "{\n  \"registry-mirrors\": [\"http://127.0.0.1:65001\"]\n}\n"
+	const byHand = "{\n  \"registry-mirrors\": [\"http://127.0.0.1:16\"]\n}\n"
 	for name, c := range map[string]struct {
 		before string
 		setUp  bool
@@ -23,9 +23,9 @@ func TestDockerUndoKeepsMirrorsOfTheUser(t *testing.T) {
 	}{
 		"by hand":               {byHand, false, "", byHand},
 		"by hand, then setup":   {byHand, true, "", byHand},
-		"slash, then setup":     {`{"registry-mirrors": ["http://127.0.0.1:65001/"]}`, true, "", `{"registry-mirrors": ["http://127.0.0.1:65001/"]}`},
+		"slash, then setup":     {`{"registry-mirrors": ["http://127.0.0.1:16/"]}`, true, "", `{"registry-mirrors": ["http://127.0.0.1:16/"]}`},
 		"by setup":              {"", true, "", ""},
-		"by setup, then edited": {"", true, `{"debug": true, "registry-mirrors": ["http://127.0.0.1:65001"]}`, `{"debug": true}`},
+		"by setup, then edited": {"", true, `{"debug": true, "registry-mirrors": ["http://127.0.0.1:16"]}`, `{"debug": true}`},
 		"by setup in a file":    {`{"debug": true}`, true, "", `{"debug": true}`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -53,7 +53,7 @@ func TestDockerUndoKeepsMirrorsOfTheUser(t *testing.T) {
 				want[daemonJSON] = c.want
 			}
 			want.check(t, "after undo", root)
-			if strings.Contains(said, "it is not from setup and stays") != strings.Contains(c.before, "127.0.0.1:65001") {
+			if strings.Contains(said, "it is not from setup and stays") != strings.Contains(c.before, "127.0.0.1:16") {
 				t.Errorf("the output is\n%s", said)
 			}
 		})
@@ -78,7 +78,7 @@ func TestDockerEncodings(t *testing.T) {
 			in := tree{daemonJSON: raw}
 			in.write(t, root)
 			said, err := setUp(t, root, "docker")
-			if err != nil || !strings.Contains(said, "+  \"registry-mirrors\": [\"http://127.0.0.1:65001\"]") || strings.Contains(said, "geheim") {
+			if err != nil || !strings.Contains(said, "+  \"registry-mirrors\": [\"http://127.0.0.1:16\"]") || strings.Contains(said, "geheim") {
 				t.Fatalf("%v:\n%s", err, said)
 			}
 			data, err := os.ReadFile(filepath.Join(root, daemonJSON))
@@ -86,7 +86,7 @@ func TestDockerEncodings(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, err := e.NewDecoder().String(string(data))
-			want := strings.TrimSuffix(before, "\r\n}\r\n") + ",\r\n  \"registry-mirrors\": [\"http://127.0.0.1:65001\"]\r\n}\r\n"
+			want := strings.TrimSuffix(before, "\r\n}\r\n") + ",\r\n  \"registry-mirrors\": [\"http://127.0.0.1:16\"]\r\n}\r\n"
 			if err != nil || got != want {
 				t.Errorf("got %q, %v, want %q", got, err, want)
 			}

@@ -15,8 +15,8 @@ func TestDockerKeepsItsOwnSettings(t *testing.T) {
 	const (
 		daemonFile, defaultFile = "etc/docker/daemon.json", "etc/docker/certs.d/_default/hosts.toml"
 		hubFile, caFile         = "etc/docker/certs.d/docker.io/hosts.toml", "etc/docker/certs.d/_default/ca.crt"
-		onlyMeshd               = "{\n  \"registry-mirrors\": [\"http://127.0.0.1:65001\"]\n}\n"
-		cache, both             = `{"registry-mirrors": ["https://cache"]}`, `{"registry-mirrors": ["http://127.0.0.1:65001", "https://cache"]}`
+		onlyMeshd               = "{\n  \"registry-mirrors\": [\"http://127.0.0.1:16\"]\n}\n"
+		cache, both             = `{"registry-mirrors": ["https://cache"]}`, `{"registry-mirrors": ["http://127.0.0.1:16", "https://cache"]}`
 	)
 	withCache := func(more string) string {
 		return strings.Replace(hostsBlock, blockEnd, "[host.\"https://cache\"]\n  capabilities = [\"pull\", \"resolve\"]\n"+more+blockEnd, 1)
@@ -49,7 +49,7 @@ func TestDockerKeepsItsOwnSettings(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := dockerCommand{common: common{Root: t.TempDir(), MirrorAddr: "127.0.0.1:65001"}}
+			c := dockerCommand{common: common{Root: t.TempDir(), MirrorAddr: "127.0.0.1:16"}}
 			h, _ := c.host()
 			row.in.write(t, c.Root)
 			row.earlier.write(t, c.Root)

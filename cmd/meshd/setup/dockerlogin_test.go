@@ -19,7 +19,7 @@ func jwtFor(life time.Duration) string {
 }
 
 func TestAdviceForPrivateImages(t *testing.T) {
-	const byPath = "# as USER@lab.test.port-5000, and pull 127.0.0.1:65001/lab.test.port-5000/IMAGE"
+	const byPath = "# as USER@lab.test.port-5000, and pull 127.0.0.1:16/lab.test.port-5000/IMAGE"
 	for name, row := range map[string]struct {
 		addr, login       string
 		rootless, classic bool

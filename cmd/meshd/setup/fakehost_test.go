@@ -55,7 +55,7 @@ func (h *dockerHost) parse(flags string) (*dockerCommand, host) {
 	for i := range args {
 		args[i] = strings.Replace(args[i], "FILE", h.login, 1)
 	}
-	if _, err := kong.Must(&c, testDefaults).Parse(append(args, "--root", h.root)); err != nil {
+	if _, err := kong.Must(&c, testDefaults).Parse(append(withMirrorAddr(args), "--root", h.root)); err != nil {
 		h.t.Fatal(err)
 	}
 	machine, _ := c.host()

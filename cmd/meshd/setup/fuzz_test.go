@@ -7,14 +7,14 @@ import (
 	"testing"
 )
 
-const fuzzURL = "http://127.0.0.1:65001"
+const fuzzURL = "http://127.0.0.1:16"
 
 // The mirror is added to daemon.json once, without a change to other settings, and can be removed
 // again.
 func FuzzDaemonJSON(f *testing.F) {
 	for _, s := range []string{
 		"", "{}", "{\n}\n", `{"a":1}`, `{"registry-mirrors":[]}`, `{"registry-mirrors":["x"],"b":{"registry-mirrors":1}}`,
-		`{"registry-mirrors":[1, "http://127.0.0.1:65001/"]}`, `{"registry-mirrors":null}`, "[]", "// x\n{}", `{"a":1,"a":2}`, `{"registry\u002dmirrors":["x"]}`,
+		`{"registry-mirrors":[1, "http://127.0.0.1:16/"]}`, `{"registry-mirrors":null}`, "[]", "// x\n{}", `{"a":1,"a":2}`, `{"registry\u002dmirrors":["x"]}`,
 		`{"registry-mirrors":["x"],"registry-mirrors":[]}`,
 	} {
 		f.Add([]byte(s))
@@ -62,7 +62,7 @@ func listOf(doc map[string]any) []any {
 func FuzzTOML(f *testing.F) {
 	for _, s := range []string{
 		"", "version = 2", "version = 2\n[plugins.\"io.containerd.grpc.v1.cri\".registry]\nconfig_path = \"\"\n", "version = 3\r\n[a]\r\n",
-		"version = 2\n# begin: meshd setup\nx = 1\n# end: meshd setup; before: y = 1\n", "server = \"a\"\n[host.a]\n", "[host]\n\"http://127.0.0.1:65001\" = {}\n",
+		"version = 2\n# begin: meshd setup\nx = 1\n# end: meshd setup; before: y = 1\n", "server = \"a\"\n[host.a]\n", "[host]\n\"http://127.0.0.1:16\" = {}\n",
 		"version = 2\na = '''\n[plugins.\"io.containerd.grpc.v1.cri\".registry]\n'''\n", "# begin: meshd setup\n", "[[host]]\n", "host.a.b = 1\n",
 	} {
 		f.Add([]byte(s))
@@ -74,10 +74,10 @@ func FuzzTOML(f *testing.F) {
 				return addConfigPath("f", b, containerdFile{doc: doc}.configPathKeys(), defaultCertsDir)
 			},
 			"hosts.toml": func(b []byte) ([]byte, error) {
-				return addHost("f", b, fuzzURL, hostLines(fuzzURL, host{}.capabilities()), false)
+				return host{addr: onLoopback}.addHost("f", b, hostLines(fuzzURL, host{}.capabilities()), false)
 			},
 			"hosts.toml, last": func(b []byte) ([]byte, error) {
-				return addHost("f", b, fuzzURL, hostLines(fuzzURL, host{}.capabilities()), true)
+				return host{addr: onLoopback}.addHost("f", b, hostLines(fuzzURL, host{}.capabilities()), true)
 			},
 		} {
 			new, err := add(bytes.Clone(old))

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"cmp"
+	"context"
 	"net"
 	"net/url"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/mirroraddr"
 	"github.com/meshd-project/meshd/node"
 )
 
@@ -37,6 +39,22 @@ type host struct {
 	// The routes are for these files, and may wait for these commands.
 	files   plannedFiles
 	reloads []string
+}
+
+// findHost is like host, but first finds the node's address if --mirror-addr leaves that open.
+func (c *common) findHost(ctx context.Context) (host, error) {
+	if cli.IsMirrorChosen(c.MirrorAddr) {
+		return c.host()
+	}
+	if c.Undo { // it removes both addresses
+		c.MirrorAddr = mirroraddr.Privileged
+		return c.host()
+	}
+	c.MirrorAddr = cli.FindMirrorForSetup(ctx, c.DataDir)
+	if err := checkPrivilegedPort(ctx, c.MirrorAddr); err != nil {
+		return host{}, err
+	}
+	return c.host()
 }
 
 func (c *common) host() (host, error) {
@@ -74,7 +92,26 @@ func (h host) paths(list []string) (paths []string) {
 	return paths
 }
 
-func (h host) isNode(address string) bool { return strings.HasSuffix(address, ":"+h.port()) }
+func (h host) isNode(address string) bool {
+	return mirroraddr.SameNode((&url.URL{Host: address}).Port(), h.port())
+}
+
+// otherAddr returns the node's address with its second port, "" if it has only one.
+func (h host) otherAddr() string {
+	name, port := hostOf(h.addr), mirroraddr.OtherPort(h.port())
+	if port == "" || name != "127.0.0.1" && name != hostLoopback {
+		return ""
+	}
+	return net.JoinHostPort(name, port)
+}
+
+// urls returns the node's URL, and the one with its second port.
+func (h host) urls() []string {
+	if other := h.otherAddr(); other != "" {
+		return []string{h.url(), "http://" + other}
+	}
+	return []string{h.url()}
+}
 
 // isRemote reports whether a name is that of a registry on another host. Only such a registry gains
 // from the mesh.
@@ -102,7 +139,9 @@ func (h host) commandWords(client string, args ...string) []string {
 		}
 	}
 	defaults := node.Default()
-	add("--mirror-addr", h.addr, defaults.Mirror.Addr)
+	if h.addr != mirroraddr.Plain { // setup finds both default addresses by itself
+		add("--mirror-addr", h.addr, mirroraddr.Privileged)
+	}
 	add("--mirrors-from", strings.Join(h.mirrorsFrom, ";"), strings.Join(defaults.Origin.MirrorsFrom, ";"))
 	add("--setup-dir", h.setupDir, defaults.Origin.SetupDir)
 	if slices.Contains(args, "--proxy") || slices.Contains(args, "--copy-proxy") {

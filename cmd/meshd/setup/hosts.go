@@ -36,7 +36,14 @@ func hostsParts(h host, dirs []string) []part {
 		}
 	}
 	parts = append(parts, registryParts(h, h.paths(dirs))...)
-	return append(parts, h.nerdctlLinks(h.path(dir), parts)...)
+	for _, link := range h.nerdctlLinks(h.path(dir), parts) {
+		if link.unwanted {
+			parts = slices.Insert(parts, 0, link) // a folder may take its place
+		} else {
+			parts = append(parts, link)
+		}
+	}
+	return parts
 }
 
 // registryParts returns the parts for the registries with a folder of their own in one of dirs.
@@ -51,7 +58,7 @@ func registryParts(h host, dirs []string) (parts []part) {
 		if isOnlyLink || h.inPod && r.isOperators() {
 			continue
 		}
-		parts = append(parts, r.parts(h, r.isWanted(h) || r.hasOnlyCAs(h))...)
+		parts = append(parts, r.parts(h, r.isWanted(h) || h.inPod && r.hasOnlyCAs(h))...)
 	}
 	return parts
 }
@@ -61,8 +68,11 @@ func hostsPart(h host, path string) part {
 	var at position
 	text, _ := readTOML(path) // the edit reports errors
 	text, _ = cutBlock(text)
-	if doc, _ := decodeTOML(path, text); lookup(doc, "host", h.url()) == nil { // else the user has chosen
+	if doc, _ := decodeTOML(path, text); !h.isInHosts(doc) { // else the user has chosen
 		at = h.positionIn(listInHosts(path, text))
+	}
+	if dir := filepath.Dir(path); !exists(path) && len(certificateLines(dir)) > 0 {
+		at.note = dependsOnNames("all registries", dir)
 	}
 	return part{
 		path: path,
@@ -74,7 +84,7 @@ func hostsPart(h host, path string) part {
 			if rest, _ := cutBlock(old); len(rest) == 0 {
 				return block("", append(certificateLines(filepath.Dir(path)), hostLines(h.url(), h.capabilities())...), ""), nil
 			}
-			return addHost(path, old, h.url(), hostLines(h.url(), h.capabilities()), at.last)
+			return h.addHost(path, old, hostLines(h.url(), h.capabilities()), at.last)
 		},
 		remove: removeBlock,
 	}
@@ -93,14 +103,20 @@ func hostLines(url string, capabilities []string) []string {
 	return []string{fmt.Sprintf("[host.%q]", url), `  capabilities = ["` + strings.Join(capabilities, `", "`) + `"]`}
 }
 
+// isInHosts reports whether a hosts.toml has a table for the node, with either of its ports.
+func (h host) isInHosts(doc map[string]any) bool {
+	return slices.ContainsFunc(h.urls(), func(url string) bool { return lookup(doc, "host", url) != nil })
+}
+
 // addHost makes the mirror the first or the last host in hosts.toml. lines are the tables to add.
-func addHost(path string, old []byte, url string, lines []string, last bool) ([]byte, error) {
+func (h host) addHost(path string, old []byte, lines []string, last bool) ([]byte, error) {
+	url := h.url()
 	data, _ := cutBlock(old)
 	doc, err := decodeTOML(path, data)
 	if err != nil {
 		return nil, err
 	}
-	if lookup(doc, "host", url) != nil { // somebody else has added it
+	if h.isInHosts(doc) { // somebody else has added it
 		return old, nil
 	}
 	at := len(data)

@@ -13,7 +13,7 @@ func TestMeshdComesOnlyBeforeMirrorsThatItReadsThrough(t *testing.T) {
 	const (
 		hosts, elsewhere = "etc/containerd/certs.d/_default/hosts.toml", "certs/_default/hosts.toml"
 		cache, daemon    = "[host.'https://cache.test']\n", `{"registry-mirrors": ["https://cache.test"]}`
-		first, last      = "65001 cache.test", "cache.test 65001"
+		first, last      = ":16 cache.test", "cache.test :16"
 	)
 	for _, row := range []struct{ name, args, file, text, order, says string }{
 		{"containerd", "containerd", hosts, cache, first, "meshd reads through https://cache.test"},
@@ -34,7 +34,7 @@ func TestMeshdComesOnlyBeforeMirrorsThatItReadsThrough(t *testing.T) {
 			for range 2 {
 				said, err := setUp(t, root, strings.Fields(row.args)...)
 				text, _ := os.ReadFile(filepath.Join(root, row.file))
-				order := regexp.MustCompile(`65001|cache\.test`).FindAllString(string(text), -1)
+				order := regexp.MustCompile(`:16|cache\.test`).FindAllString(string(text), -1)
 				if strings.Join(order, " ") != row.order || !strings.Contains(fmt.Sprint(said, err), row.says) {
 					t.Errorf("the file has\n%s\nsetup says\n%s%v", text, said, err)
 				}

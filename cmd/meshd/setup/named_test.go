@@ -110,7 +110,7 @@ func TestUnsafeSetupsAreRefused(t *testing.T) {
 		"CAs in _default":          {files: tree{"etc/docker/certs.d/_default/ca.crt": "x"}, flags: harborLogin, want: "cp -aL"},
 		"a proxy in flags":         {daemon: daemons.Docker{Args: daemons.Args{"--https-proxy=http://p"}}, flags: harborProxy, want: "flags for a proxy"},
 		"a registry on loopback":   {files: tree{"etc/hosts": "127.0.1.1 a harbor.test\n"}, flags: harborProxy, want: "on this host's loopback"},
-		"no restart since an undo": {daemon: daemons.Docker{EnvProxy: clientsetup.Proxy{HTTPS: "127.0.0.1:65001"}}, flags: harborProxy, want: "restart docker"},
+		"no restart since an undo": {daemon: daemons.Docker{EnvProxy: clientsetup.Proxy{HTTPS: "127.0.0.1:16"}}, flags: harborProxy, want: "restart docker"},
 		"a password as the file":   {flags: "--registry harbor.test --credentials " + robot, want: "not the password itself"},
 		"no node":                  {flags: harborProxy + " --data-dir /none", want: "ca.crt does not exist"},
 		"no proxy to copy":         {flags: "--copy-proxy", want: "finds no proxy"},
@@ -140,7 +140,7 @@ func TestNodeTakesOverTheCompanysProxy(t *testing.T) {
 		if said := h.setup(harborProxy); !strings.HasSuffix(said, "systemctl restart docker\n") {
 			t.Errorf("%s: %s", version, said)
 		}
-		h.daemon.EnvProxy = clientsetup.Proxy{HTTPS: "http://127.0.0.1:65001"} // as after a restart
+		h.daemon.EnvProxy = clientsetup.Proxy{HTTPS: "http://127.0.0.1:16"} // as after a restart
 		h.setup("--proxy --registry lab.test")
 		if got := h.files()[file]; !strings.Contains(got, `localhost,169.254.0.0/16,.corp"`) {
 			t.Errorf("%s: %s", file, got)
@@ -154,7 +154,7 @@ func TestNodeTakesOverTheCompanysProxy(t *testing.T) {
 
 func TestCAInstallCountsDespiteSetupsHostsFile(t *testing.T) {
 	h := newDockerHost(t, daemons.Docker{}, tree{harborDir + "ca.crt": "x"})
-	h.setup("")
+	h.setup("--registry harbor.test")
 	for _, want := range []int{2, 0} { // for the registry, and for the tokens of builds
 		c := caInstall{caDir: caDir{filepath.Join(h.root, "var/lib/meshd")}, Docker: []string{"harbor.test"}, Undo: want == 0, Root: h.root}
 		err := c.Run(t.Context(), cli.Streams{Out: io.Discard})

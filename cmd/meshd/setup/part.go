@@ -118,7 +118,8 @@ func (p part) install(old []byte) (edit, error) {
 	e := edit{path: p.path, old: old, access: p.access, reload: p.reload, note: p.note}
 	var err error
 	e.new, err = keepMark(p.add)(e.old)
-	e.backup = e.changes() && (e.old != nil || p.unmarked) && e.new != nil && !p.noBackup
+	onlyMoves := e.old != nil && equalButForPort(e.old, e.new) // the backup from before setup stays
+	e.backup = e.changes() && (e.old != nil || p.unmarked) && e.new != nil && !p.noBackup && !onlyMoves
 	return e, err
 }
 
@@ -143,7 +144,7 @@ func (p part) undo(old []byte) (edit, error) {
 			before = nil
 		}
 	}
-	if after, err := p.add(before); err == nil && bytes.Equal(after, e.old) && !bytes.Equal(before, e.old) {
+	if after, err := p.add(before); err == nil && equalButForPort(after, e.old) && !bytes.Equal(before, e.old) {
 		e.new, err = p.remove(before) // an earlier setup may have added something too
 		return e, err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"path"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/mirroraddr"
 )
 
 // Timeouts of the requests to the mirror.
@@ -23,6 +25,29 @@ const (
 	answerTimeout = 5 * time.Second
 	pullTimeout   = 2 * time.Minute
 )
+
+// checkPrivilegedPort returns an error if addr is the privileged address, and another program
+// listens there. The node starts all the same, but clients must not be sent to that program.
+func checkPrivilegedPort(ctx context.Context, addr string) error {
+	if addr != mirroraddr.Privileged {
+		return nil
+	}
+	var failed *net.OpError
+	err := mirroraddr.Ask(ctx, addr)
+	if err == nil || ctx.Err() != nil || errors.As(err, &failed) && failed.Op == "dial" {
+		return nil
+	}
+	return fmt.Errorf("%s is taken by another program (%w): give the node and setup another port below 1024 as --mirror-addr", addr, err)
+}
+
+// warnOfPlainPort says so if another user could take the address that clients get.
+func (h host) warnOfPlainPort(w io.Writer) {
+	if !isLoopback(h.local) || !mirroraddr.AnyUserMayListen(h.port()) {
+		return
+	}
+	fmt.Fprintf(w, "note: while meshd is stopped, any user of this host can listen on %s, get the clients' passwords and serve them images. "+
+		"A privileged port prevents that (docs/ports.md)\n", h.local)
+}
 
 // checkMirror returns an error unless a mirror answers.
 func (h host) checkMirror(ctx context.Context) error {

@@ -111,7 +111,7 @@ func TestRegistryWithPort(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || !strings.Contains(string(data), "location = \"127.0.0.1:65001/"+path+"\"") {
+			if err != nil || !strings.Contains(string(data), "location = \"127.0.0.1:16/"+path+"\"") {
 				t.Errorf("%v\n%s", err, data)
 			}
 		})
@@ -179,7 +179,7 @@ func TestUsersSetupKeepsTheUsersOwnMirror(t *testing.T) {
 	for _, m := range (host{root: root}).forUser().ownEntries(registriesOverride)["docker.io"].Mirror {
 		mirrors = append(mirrors, m.Location)
 	}
-	if got, want := strings.Join(mirrors, " "), "127.0.0.1:65001/cache.test cache.test 127.0.0.1:65001/docker.io"; got != want {
+	if got, want := strings.Join(mirrors, " "), "127.0.0.1:16/cache.test cache.test 127.0.0.1:16/docker.io"; got != want {
 		t.Errorf("the mirrors are %s, want %s", got, want)
 	}
 

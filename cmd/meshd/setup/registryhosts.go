@@ -53,6 +53,9 @@ func (r registryHosts) isOperators() bool {
 // hasOnlyCAs reports whether the folder only names the registry's CAs. Then its owner has not
 // chosen a route for pulls. A folder with a client certificate does not count, and needs
 // --registry, because the node does not use that certificate.
+//
+// A hosts.toml has to name the CAs, and pulls fail if one is renamed. So only the setup of a pod,
+// which keeps the names current, adds meshd to such a folder without being asked.
 func (r registryHosts) hasOnlyCAs(h host) bool {
 	if hasUsersText(filepath.Join(certificateFolder(r.dir), hostsFile)) {
 		return false
@@ -72,8 +75,8 @@ func (r registryHosts) parts(h host, wanted bool) []part {
 	at := h.positionIn(listInHosts(r.file(), slices.Concat(users, block("", r.mirrorLines(h), ""))))
 	public := filePart(filepath.Join(r.dir, hostmirrors.PublicCopy), nil)
 	hosts := part{path: r.file(), note: at.note, remove: removeBlock, unwanted: !wanted, noBackup: written}
-	if text == nil && len(r.certificates) > 0 {
-		hosts.note = "pulls from " + r.registry + " now depend on the names of the certificates in " + certificateFolder(r.dir) + ": run setup again when you add, rename or remove one"
+	if text == nil && len(r.certificates) > 0 && !h.inPod {
+		hosts.note = dependsOnNames(r.registry, certificateFolder(r.dir))
 	}
 	hosts.add = func(old []byte) ([]byte, error) { return r.add(h, old, at) }
 	if r.login == "" && !exists(public.path) {
@@ -115,7 +118,7 @@ func (r registryHosts) add(h host, old []byte, at position) ([]byte, error) {
 	}
 	switch {
 	case len(users) > 0:
-		return addHost(r.file(), old, h.url(), own, at.last)
+		return h.addHost(r.file(), old, own, at.last)
 	case at.last:
 		return block("", slices.Concat(r.serverLines(), r.mirrorLines(h), own), ""), nil
 	}
@@ -132,7 +135,7 @@ func (r registryHosts) check(h host, users []byte, at position) error {
 	switch {
 	case at.err != nil:
 		return at.err
-	case isOwnLink(r.dir):
+	case isOwnLink(r.dir) && !r.replacesLink():
 		return refuse("its folder is only a link for nerdctl. First run: rm %[1]s && cp -aL %[2]s %[1]s", shellWord(r.dir), shellWord(target(r.dir)))
 	case r.insecure && len(users) > 0 && !allowsInsecure(list, r.registry):
 		return refuse("with a mirror in it, docker ignores insecure-registries. First add %s", strings.Join(r.insecureLines(), " and "))
@@ -145,10 +148,16 @@ func (r registryHosts) check(h host, users []byte, at position) error {
 	case slices.ContainsFunc(list, h.isMeshd):
 		return refuse("somebody has added meshd by hand. Remove that table first")
 	}
-	if other := r.sharedWith(); other != "" {
+	if other := r.sharedWith(); other != "" && !isOwnLink(r.dir) {
 		return refuse("%s is the same file, so another registry would get the login. Replace the link by a copy", other)
 	}
 	return nil
+}
+
+// replacesLink reports whether setup can turn its link to docker's folder into a real folder. It
+// can if docker's folder has only certificates, which the new hosts.toml then names.
+func (r registryHosts) replacesLink() bool {
+	return !exists(r.file()) && certificateFolder(r.dir) != r.dir
 }
 
 // sharedWith returns another registry's hosts.toml if a symbolic link makes it the same file as

@@ -66,14 +66,14 @@ func (h host) checkRootless(daemon daemons.Docker, notes io.Writer) error {
 	return nil
 }
 
-// formerURL returns the mirror that an earlier setup would have given to a rootless docker in the
-// other kind of network. It is "" if the node is not on loopback.
-func (h host) formerURL() string {
+// formerURLs returns the mirrors that an earlier setup would have given to a rootless docker in the
+// other kind of network. There are none if the node is not on loopback.
+func (h host) formerURLs() []string {
 	switch {
 	case hostOf(h.addr) == hostLoopback:
-		return "http://" + h.local
+		return host{addr: h.local}.urls()
 	case h.isLoopback():
-		return "http://" + net.JoinHostPort(hostLoopback, h.port())
+		return host{addr: net.JoinHostPort(hostLoopback, h.port())}.urls()
 	}
-	return ""
+	return nil
 }

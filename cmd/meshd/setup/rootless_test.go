@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	onLoopback     = "127.0.0.1:65001"
-	onHostLoopback = "10.0.2.2:65001"
+	onLoopback     = "127.0.0.1:16"
+	onHostLoopback = "10.0.2.2:16"
 )
 
 func TestSetupFindsTheAddressForRootlessDocker(t *testing.T) {
@@ -21,7 +21,7 @@ func TestSetupFindsTheAddressForRootlessDocker(t *testing.T) {
 		"the host's network":            {daemons.Docker{Network: daemons.HostNetwork}, onLoopback, onLoopback, ""},
 		"the host's network, 10.0.2.2":  {daemons.Docker{Network: daemons.HostNetwork}, onHostLoopback, onLoopback, ""},
 		"its own network":               {daemons.Docker{Network: daemons.OwnNetwork}, "localhost:7000", "10.0.2.2:7000", ""},
-		"its own network, IPv6":         {daemons.Docker{Network: daemons.OwnNetwork}, "[::1]:65001", onHostLoopback, ""},
+		"its own network, IPv6":         {daemons.Docker{Network: daemons.OwnNetwork}, "[::1]:16", onHostLoopback, ""},
 		"its own network, another host": {daemons.Docker{Network: daemons.OwnNetwork}, "192.0.2.7:65001", "192.0.2.7:65001", ""},
 		"a closed network":              {daemons.Docker{Network: daemons.ClosedNetwork}, onLoopback, "", "DISABLE_HOST_LOOPBACK=false"},
 		"a closed network, 10.0.2.2":    {daemons.Docker{Network: daemons.ClosedNetwork}, onHostLoopback, onHostLoopback, ""},
@@ -64,7 +64,7 @@ func TestRootlessSetupReplacesTheAddressOfTheOtherNetwork(t *testing.T) {
 	run(daemons.OwnNetwork, false)
 	run(daemons.HostNetwork, false)
 	tree{
-		daemonJSON:                               `{"debug": true,"registry-mirrors": ["http://127.0.0.1:65001"]}`,
+		daemonJSON:                               `{"debug": true,"registry-mirrors": ["http://127.0.0.1:16"]}`,
 		"etc/docker/certs.d/_default/hosts.toml": hostsBlock,
 	}.check(t, "after the upgrade", root)
 	run(daemons.OwnNetwork, true)

@@ -22,7 +22,8 @@ func TestDoctorWarnsOfDockersRouteUntilItsCommandWasRun(t *testing.T) {
 		"insecure since setup":  {flags: harborLogin, later: insecure, why: "ignores its entry"},
 		"secure since setup":    {files: insecure, flags: harborLogin, later: tree{daemonJSON: "{}"}, why: "still allows plain HTTP"},
 		"a folder since setup":  {later: tree{harborDir + "ca.crt": "x"}, why: "overrides _default"},
-		"a new CA":              {files: tree{harborDir + "ca.crt": "x"}, later: tree{harborDir + "new.crt": "x"}, why: "have changed"},
+		"only a CA":             {files: tree{harborDir + "ca.crt": "x"}, why: "overrides _default"},
+		"a new CA":              {files: tree{harborDir + "ca.crt": "x"}, flags: "--registry harbor.test", later: tree{harborDir + "new.crt": "x"}, why: "have changed"},
 		"a client certificate":  {files: tree{harborDir + "client.cert": "x"}, why: "overrides _default"},
 		"the user's hosts.toml": {files: tree{harborDir + hostsFile: "skip_verify = true\n"}, why: "overrides _default"},
 		"another node's CA":     {flags: harborProxy, later: tree{harborDir + caName: "x"}, why: "current CA"},
@@ -95,7 +96,7 @@ func TestPlainSetupPrintsACommandForEachRegistry(t *testing.T) {
 		"docker":     "meshd setup docker --registry harbor.test --credentials docker",
 		"containerd": "meshd setup containerd --registry lab.test --credentials FILE",
 		"podman":     "meshd setup podman --registry docker.io,ghcr.io,harbor.test,lab.test,quay.io,registry.k8s.io",
-		"crio":       "--tls-verify=false 127.0.0.1:65001/harbor.test",
+		"crio":       "--tls-verify=false 127.0.0.1:16/harbor.test",
 	} {
 		root := t.TempDir()
 		files.write(t, root)

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"os"
@@ -48,7 +49,7 @@ func hostOfNode(ctx context.Context, admin *cli.AdminFlags) (h host, ok bool) {
 	if err := admin.Do(ctx, http.MethodGet, "/v1/doctor/host", nil, &s); err != nil || !isThisHost(s.Host) {
 		return h, false
 	}
-	c := common{Root: "/", MirrorAddr: s.MirrorAddr, MirrorsFrom: s.MirrorsFrom, SetupDir: s.SetupDir, AdminFlags: *admin}
+	c := common{Root: "/", MirrorAddr: cmp.Or(s.PrivilegedAddr, s.MirrorAddr), MirrorsFrom: s.MirrorsFrom, SetupDir: s.SetupDir, AdminFlags: *admin}
 	h, err := c.host()
 	return h, err == nil
 }

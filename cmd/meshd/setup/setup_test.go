@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +18,15 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 )
 
-var testDefaults = kong.Vars{"mirror_addr": "127.0.0.1:65001", "admin_addr": "127.0.0.1:65002", "data_dir": "/var/lib/meshd"}
+var testDefaults = kong.Vars{"admin_addr": "127.0.0.1:65002", "data_dir": "/var/lib/meshd"}
+
+// withMirrorAddr adds that flag if it is missing, so that no test looks for this machine's node.
+func withMirrorAddr(args []string) []string {
+	if slices.Contains(args, "--mirror-addr") || len(args) > 0 && args[0] == "registry" {
+		return args
+	}
+	return append(slices.Clone(args), "--mirror-addr", onLoopback)
+}
 
 // setUp runs a command line of `meshd setup` with a root directory, and returns the output.
 func setUp(t testing.TB, root string, args ...string) (string, error) {
@@ -28,7 +37,7 @@ func setUp(t testing.TB, root string, args ...string) (string, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	parsed, err := parser.Parse(append(args, "--root", root))
+	parsed, err := parser.Parse(append(withMirrorAddr(args), "--root", root))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -256,7 +265,7 @@ func TestDiffHidesSecrets(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(said, "geheim") || !strings.Contains(said, "...") || !strings.Contains(said, "127.0.0.1:65001") {
+		if strings.Contains(said, "geheim") || !strings.Contains(said, "...") || !strings.Contains(said, "127.0.0.1:16") {
 			t.Errorf("output for %s:\n%s", client, said)
 		}
 	}

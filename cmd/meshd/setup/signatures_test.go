@@ -37,7 +37,7 @@ func TestSignedImages(t *testing.T) {
 			for _, r := range append(c.without, c.with...) {
 				entry := "[[registry]]\nlocation = \"" + r + "\"\n"
 				_, rest, found := strings.Cut(string(data), entry)
-				mirrored := strings.HasPrefix(rest, "[[registry.mirror]]\nlocation = \"127.0.0.1:65001/"+r+"\"\n")
+				mirrored := strings.HasPrefix(rest, "[[registry.mirror]]\nlocation = \"127.0.0.1:16/"+r+"\"\n")
 				noted := strings.Contains(said, "signed images of "+r+".")
 				want := !slices.Contains(c.without, r)
 				if !found || mirrored != want || noted == want {
@@ -67,11 +67,11 @@ func TestSignaturesInTheRegistry(t *testing.T) {
 	data, _ := os.ReadFile(filepath.Join(root, signaturesOwn))
 	want := `# begin: meshd setup
 docker:
-  "127.0.0.1:65001/quay.io":
+  "127.0.0.1:16/quay.io":
     use-sigstore-attachments: true
-  "127.0.0.1:65001/quay.io/old":
+  "127.0.0.1:16/quay.io/old":
     use-sigstore-attachments: false
-  "127.0.0.1:65001/lab.example.port-5000/team":
+  "127.0.0.1:16/lab.example.port-5000/team":
     use-sigstore-attachments: true
 # end: meshd setup
 `

@@ -11,8 +11,9 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// keepInterval is how often setup checks whether its file is still there.
-const keepInterval = 30 * time.Second
+// keepInterval is how often setup checks whether its files are still there and current. After a
+// certificate was renamed, pulls fail for this long at most.
+const keepInterval = 2 * time.Second
 
 // keepUntilStopped sets containerd up, repairs the setup until ctx ends, and then undoes it.
 //

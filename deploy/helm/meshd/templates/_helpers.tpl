@@ -21,6 +21,11 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
 
+{{/* Where containerd reaches the node. With the default port, the node also listens on port 16, which no ordinary user can take. */}}
+{{- define "meshd.clientAddr" -}}
+127.0.0.1:{{ ternary 16 .Values.ports.mirror (eq (int .Values.ports.mirror) 65001) }}
+{{- end }}
+
 {{- define "meshd.keySecret" -}}
 {{ .Values.meshKey.existingSecret | default (printf "%s-key" (include "meshd.name" .)) }}
 {{- end }}

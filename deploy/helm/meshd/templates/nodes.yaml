@@ -67,7 +67,7 @@ spec:
             - --until-stopped
             - --root=/host
             - --certs-dir={{ .Values.containerd.certsDir }}
-            - --mirror-addr=127.0.0.1:{{ .Values.ports.mirror }}
+            - --mirror-addr={{ include "meshd.clientAddr" . }}
           env:
             - {name: MESHD_MIRRORS_FROM, value: {{ .Values.containerd.certsDir }}}
           resources:
@@ -119,8 +119,8 @@ spec:
             failureThreshold: 6
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
-            runAsUser: 0   # root owns the directory on the host; the pod has no other rights of root
-            {{- include "meshd.containerSecurity" . | nindent 12 }}
+            runAsUser: 0   # root owns the directory on the host; of root's other rights, the pod only has that to a port below 1024
+            {{- include "meshd.containerSecurity" . | fromYaml | merge (dict "capabilities" (dict "add" (list "NET_BIND_SERVICE"))) | toYaml | nindent 12 }}
           volumeMounts:
             {{- include "meshd.volumeMounts" . | nindent 12 }}
             {{- with include "meshd.hostMounts" . | fromYamlArray }}{{ toYaml . | nindent 12 }}{{ end }}
