@@ -121,6 +121,9 @@ var localHeaders = map[string]bool{
 	DigestHeader: true, FilterHeader: true, WaitHeader: true,
 }
 
+// Forwards reports whether the gateway always sends a request header on to the origin.
+func Forwards(name string) bool { return !localHeaders[name] && !strings.HasPrefix(name, "Sec-") }
+
 // preferences returns the local headers by which an origin may choose the content. Most clients
 // send them unasked, so they must not keep clients from sharing other files.
 func preferences(from http.Header) http.Header {
@@ -147,7 +150,7 @@ func parseRequest(r *http.Request) (Request, error) {
 		q.Filter = strings.Split(filter, ",")
 	}
 	for name, values := range r.Header {
-		if !localHeaders[name] && !strings.HasPrefix(name, "Sec-") {
+		if Forwards(name) {
 			q.Header[name] = values
 		}
 	}
