@@ -97,7 +97,7 @@ func (m *Image) pull(ctx context.Context, ref, from name.Reference, count func(i
 		base = http.DefaultTransport
 	}
 	desc, err := remote.Get(from, remote.WithContext(ctx), remote.WithAuth(auth),
-		remote.WithTransport(&countingTransport{base: base, count: count}))
+		remote.WithTransport(&countingTransport{base: entryLimit{base}, count: count}))
 	if err != nil {
 		return registryError(m.Ref, err)
 	}
