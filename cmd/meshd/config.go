@@ -14,11 +14,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Limits of a configuration file, in bytes.
-const (
-	maxConfigFile = 1 << 20
-	maxListItem   = 8 << 10 // kong's time to split a list grows with the square of an item's length
-)
+// maxConfigFile is the most bytes that a configuration file may have.
+const maxConfigFile = 1 << 20
 
 // fileConfig is a parsed configuration file. As a kong.Resolver it gives values to the flags of
 // `meshd run`: its keys are the names of the flags. Errors about keys name the line.
@@ -187,9 +184,6 @@ func (c *fileConfig) list(flag *kong.Flag, value *yaml.Node) (any, error) {
 		text, err := c.listItem(flag.Name, item)
 		if err != nil {
 			return nil, err
-		}
-		if len(text) > maxListItem {
-			return nil, c.errorf(item, "%s: an item of the list is too long: the limit is %d KiB", flag.Name, maxListItem>>10)
 		}
 		text = kong.JoinEscaped([]string{text}, flag.Tag.Sep)
 		if err := c.try(flag, item, text); err != nil {

@@ -189,7 +189,6 @@ func TestInvalidConfigFile(t *testing.T) {
 		{"second document", "zone: a\n---\nzone: b\n", `:2: more than one YAML document`},
 		{"too large", "zone: a\n" + strings.Repeat("#\n", maxConfigFile/2), "more than 1048576 bytes"},
 		{"aliases", "files-allow: [&a " + strings.Repeat("a", 5000) + strings.Repeat(", *a", 2000) + "]\n", "repeat too much text: the limit is 256 KiB"},
-		{"long item", "zone: a\nfiles-allow: [" + strings.Repeat("a", maxListItem+1) + "]\n", ":2: files-allow: an item of the list is too long"},
 		{"duplicate key", "zone: a\nseed: true\nzone: b\n", `:3: duplicate key "zone"`},
 		{"not a mapping", "- zone\n", ":1: want KEY: VALUE lines"},
 		{"not YAML", "zone: [\n", "line"},

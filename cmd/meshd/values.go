@@ -26,9 +26,13 @@ import (
 //	type:"commas"    a list whose values are separated by sep or by commas
 func valueMappers() []kong.Option {
 	text, duration := kong.MapperFunc(decodeText), kong.MapperFunc(decodeDuration)
-	lists := kong.NewRegistry().RegisterDefaults().RegisterKind(reflect.String, text)
+	lists := listMapper(kong.NewRegistry().RegisterDefaults().
+		RegisterKind(reflect.String, text).
+		RegisterType(reflect.TypeFor[time.Duration](), duration).
+		RegisterType(reflect.TypeFor[node.Registry](), kong.MapperFunc(decodeRegistry)))
 	return []kong.Option{
 		kong.KindMapper(reflect.String, text),
+		kong.KindMapper(reflect.Slice, lists),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), duration),
 		kong.TypeMapper(reflect.TypeFor[node.Registry](), kong.MapperFunc(decodeRegistry)),
 		kong.NamedMapper("lower", kong.MapperFunc(decodeLower)),
@@ -38,7 +42,7 @@ func valueMappers() []kong.Option {
 				return err
 			}
 			ctx.Scan.PushTyped(splitAtCommas(value, ctx.Value.Tag.Sep), kong.FlagValueToken)
-			return lists.ForType(target.Type()).Decode(ctx, target)
+			return lists.Decode(ctx, target)
 		})),
 	}
 }
@@ -152,7 +156,7 @@ func homeDir() (string, error) {
 // commas, so all that follows file: is one value.
 func splitAtCommas(list string, sep rune) string {
 	var out []string
-	for _, value := range kong.SplitEscaped(list, sep) {
+	for _, value := range splitList(list, sep) {
 		for !strings.HasPrefix(value, "file:") {
 			first, rest, more := strings.Cut(value, ",")
 			if !more {
