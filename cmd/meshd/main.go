@@ -70,6 +70,7 @@ func main() {
 
 // run runs the program with the given arguments and outputs, and returns the exit code.
 func run(args []string, std cli.Streams) int {
+	std = cli.Streams{Out: safetext.NewWriter(std.Out), Err: safetext.NewWriter(std.Err)}
 	blank := unsetBlankVariables()
 	var cmds commands
 	exited := -1
