@@ -72,12 +72,15 @@ func printImages(w io.Writer, cache node.Cache) {
 func printBlobs(w io.Writer, cache node.Cache) {
 	fmt.Fprintln(w, "BLOB\tSIZE\tHERE\tPRIVATE\tPINNED\tKIND\tOF")
 	for _, b := range cache.Blobs {
-		of := shortImage(b.Of)
+		of := "-"
+		if b.Of != "" {
+			of = shortImage(b.Of)
+		}
 		if b.Images > 1 {
 			of += fmt.Sprintf(" and %d more", b.Images-1)
 		}
 		safetext.Fprintf(w, "%s\t%s\t%s\t%t\t%t\t%s\t%s\n",
-			b.Digest, units.Rounded(b.Size), units.Rounded(b.Bytes), b.Private, b.Pinned, cmp.Or(b.Kind, "-"), cmp.Or(of, "-"))
+			cmp.Or(b.Digest.String(), hiddenDigest), units.Rounded(b.Size), units.Rounded(b.Bytes), b.Private, b.Pinned, cmp.Or(b.Kind, "-"), of)
 	}
 	if cache.LeftOut > 0 {
 		safetext.Fprintf(w, "\n%d more blobs are not shown.\n", cache.LeftOut)
@@ -93,12 +96,17 @@ func shortImage(image string) string {
 	return name + "@" + shortDigest(sum)
 }
 
+// hiddenDigest is printed in place of a digest that the node shows only with the admin token.
+const hiddenDigest = "(needs sudo)"
+
 // shortDigest shortens a digest to its first digits. Names of plain files all begin with the same
 // digits, so of those it keeps the last ones. Other text is unchanged.
 func shortDigest(s string) string {
 	const most = 12
 	d, err := digest.Parse(s)
 	switch {
+	case s == "":
+		return hiddenDigest
 	case err != nil:
 		return s
 	case store.IsFile(d):

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"time"
@@ -22,10 +23,12 @@ func (e *evidenceCommand) Run(ctx context.Context, std cli.Streams) error {
 	return show(ctx, std, &e.adminFlags, e.JSON, "/v1/evidence", func(w io.Writer, list []exchange.Evidence) {
 		for _, p := range list {
 			verdict := "signature valid"
-			if err := p.Check(); err != nil {
+			if p.Digest == "" {
+				verdict = "not checked"
+			} else if err := p.Check(); err != nil {
 				verdict = err.Error()
 			}
-			safetext.Fprintf(w, "%s\t%s\tpiece %d of %s\t%s\n", p.Time.Format(time.RFC3339), p.Peer, p.Piece, p.Digest, verdict)
+			safetext.Fprintf(w, "%s\t%s\tpiece %d of %s\t%s\n", p.Time.Format(time.RFC3339), p.Peer, p.Piece, cmp.Or(p.Digest.String(), hiddenDigest), verdict)
 		}
 	})
 }

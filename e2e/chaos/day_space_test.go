@@ -28,7 +28,7 @@ func (d *day) freeSpace() {
 	}
 	for _, n := range d.mesh.Nodes {
 		var cache struct{ Blobs []struct{ Digest string } }
-		if err := harness.GetJSON("http://"+n.Admin()+"/v1/cache", &cache); err != nil {
+		if err := n.GetWithToken("/v1/cache", &cache); err != nil {
 			d.t.Errorf("list the cache of %s: %v", n.Name, err)
 		}
 		left := 0

@@ -1,9 +1,12 @@
 package harness
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -29,6 +32,30 @@ func (n *Node) Status(t testing.TB) Status {
 	s, err := n.TryStatus()
 	Must(t, err)
 	return s
+}
+
+// GetWithToken reads a route of the admin API with the node's token, which shows private digests.
+func (n *Node) GetWithToken(path string, into any) error {
+	token, err := os.ReadFile(filepath.Join(n.Dir, "admin.token"))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Admin()+path, nil)
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	resp, err := HTTPClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s of %s: %s", path, n.Name, resp.Status)
+	}
+	return json.NewDecoder(resp.Body).Decode(into)
 }
 
 // Metric returns the value that /metrics gives for a metric. The metric must have no labels.
@@ -83,7 +110,7 @@ func (n *Node) MissingBlobs(t testing.TB, img *Image) (missing []string) {
 			Complete bool   `json:"complete"`
 		} `json:"blobs"`
 	}
-	Must(t, GetJSON("http://"+n.Admin()+"/v1/cache", &cache))
+	Must(t, n.GetWithToken("/v1/cache", &cache))
 	here := map[string]bool{}
 	for _, b := range cache.Blobs {
 		here[b.Digest] = here[b.Digest] || b.Complete

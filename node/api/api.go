@@ -79,7 +79,7 @@ func (a *API) Routes() []admin.Route {
 		{Method: http.MethodPost, Path: "/v1/fleet/forget", Handle: admin.OneAtATime(fleetWait, a.postForget)},
 		{Method: http.MethodGet, Path: "/v1/pulls", Handle: a.getPulls},
 		{Method: http.MethodGet, Path: "/v1/pulls/past", Handle: a.getPastPulls},
-		{Method: http.MethodGet, Path: "/v1/evidence", Handle: admin.Show(func(context.Context) any { return a.Evidence.List() })},
+		{Method: http.MethodGet, Path: "/v1/evidence", Handle: a.getEvidence},
 		{Method: http.MethodGet, Path: "/v1/revoked", Handle: admin.Show(func(context.Context) any { return a.revoked() })},
 		{Method: http.MethodPut, Path: "/v1/revoked", Handle: a.putRevoked},
 		{Method: http.MethodGet, Path: "/v1/access", Handle: getAccess},
@@ -106,6 +106,14 @@ type Access struct {
 
 func getAccess(w http.ResponseWriter, r *http.Request) error {
 	return admin.WriteJSON(w, http.StatusOK, Access{Change: admin.Trusted(r)})
+}
+
+func (a *API) getEvidence(w http.ResponseWriter, r *http.Request) error {
+	proofs := a.Evidence.List()
+	if !admin.Trusted(r) {
+		a.hideEvidence(proofs)
+	}
+	return admin.WriteJSON(w, http.StatusOK, proofs)
 }
 
 // FileRequest is the body of POST /v1/files.

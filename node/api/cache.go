@@ -48,6 +48,9 @@ func (a *API) listCache(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("list the cache: %w", err)
 	}
+	if !admin.Trusted(r) {
+		hideCatalog(c)
+	}
 	return writeCatalog(w, c)
 }
 

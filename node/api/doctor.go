@@ -17,6 +17,9 @@ func (a *API) getDoctor(w http.ResponseWriter, r *http.Request) error {
 	checks = append(checks, a.checkNewHosts()...)
 	checks = append(checks, <-kept...)
 	for i, c := range checks {
+		if !admin.Trusted(r) {
+			c = c.WithoutImages()
+		}
 		checks[i] = a.Reword(c)
 	}
 	return admin.WriteJSON(w, http.StatusOK, checks)

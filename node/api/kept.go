@@ -34,7 +34,7 @@ func (a *API) listKept(w http.ResponseWriter, r *http.Request) error {
 	for _, report := range a.Keeper.Reports() {
 		reports[report.ID] = report
 	}
-	mayName := a.namesFor(r)
+	mayName, aliases := a.namesFor(r), keptAliases{}
 	out := []keptImage{}
 	for _, k := range a.keptImages() {
 		if report, ok := reports[keep.ID(k.Image)]; ok {
@@ -43,7 +43,7 @@ func (a *API) listKept(w http.ResponseWriter, r *http.Request) error {
 		if !mayName(k.Image) {
 			k.Image = hiddenName
 			if k.Here != nil {
-				k.Here.Reason = ""
+				*k.Here = aliases.hide(*k.Here)
 			}
 		}
 		out = append(out, k)
@@ -58,9 +58,9 @@ func (a *API) keptReports() []keep.Report {
 	if len(reports) == 0 {
 		return reports
 	}
-	repositories, public := a.publicRepositories(), make(map[string]bool)
+	isPublic, public := a.publicNames(), make(map[string]bool)
 	for _, w := range a.Keeper.Wishes() {
-		public[keep.ID(w.Image)] = repositories[repositoryOf(w.Image)]
+		public[keep.ID(w.Image)] = isPublic(w.Image)
 	}
 	for i := range reports {
 		if r := &reports[i]; !public[r.ID] {
@@ -94,8 +94,7 @@ func (a *API) namesFor(r *http.Request) func(image string) bool {
 	if admin.Trusted(r) {
 		return func(string) bool { return true }
 	}
-	public := a.publicRepositories()
-	return func(image string) bool { return public[repositoryOf(image)] }
+	return a.publicNames()
 }
 
 // keepImage makes all hosts of a scope keep an image ready. It asks the registry first, so that
@@ -168,22 +167,27 @@ func (a *API) unkeepImage(w http.ResponseWriter, r *http.Request) error {
 // addKept adds the images that hosts keep ready to a report on all hosts. Without the token it
 // leaves out all information about images that may be private.
 func (a *API) addKept(r *http.Request, report *fleet.Report) {
-	wishes := a.keptImages()
-	if len(wishes) == 0 {
-		return
-	}
 	mayName, shown := a.namesFor(r), make(map[string]bool)
-	for _, w := range wishes {
+	for _, w := range a.keptImages() {
 		name, id := hiddenName, keep.ID(w.Image)
 		if mayName(w.Image) {
 			name, shown[id] = w.Image, true
 		}
 		report.AddKept(name, id, w.Scopes)
 	}
-	for i := range report.Hosts {
-		for k := range report.Hosts[i].Kept {
-			if kept := &report.Hosts[i].Kept[k]; !shown[kept.ID] && !admin.Trusted(r) {
-				kept.Reason = ""
+	if admin.Trusted(r) {
+		return
+	}
+	aliases := keptAliases{}
+	for i, k := range report.Kept {
+		if !shown[k.ID] {
+			report.Kept[i].ID = aliases.of(k.ID)
+		}
+	}
+	for _, host := range report.Hosts {
+		for i, k := range host.Kept {
+			if !shown[k.ID] {
+				host.Kept[i] = aliases.hide(k)
 			}
 		}
 	}

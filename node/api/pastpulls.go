@@ -3,7 +3,6 @@ package api
 import (
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/meshd-project/meshd/node/admin"
@@ -57,23 +56,6 @@ func (a *API) getPastPulls(w http.ResponseWriter, r *http.Request) error {
 	return admin.WriteJSON(w, http.StatusOK, out)
 }
 
-// hidePulls hides the name of each image that this node does not know to be public.
-func (a *API) hidePulls(pulls []history.Pull) {
-	var public map[string]bool // repositories
-	for i := range pulls {
-		p := &pulls[i]
-		if p.Public {
-			continue
-		}
-		if public == nil {
-			public = a.publicRepositories()
-		}
-		if !public[repositoryOf(p.Image)] {
-			p.Image, p.Cause = hiddenName, p.Reason()
-		}
-	}
-}
-
 func (a *API) publicRepositories() map[string]bool {
 	out, names := make(map[string]bool), a.names(false)
 	for _, root := range append(names.Roots, names.Spare...) {
@@ -83,13 +65,4 @@ func (a *API) publicRepositories() map[string]bool {
 		out[name] = true
 	}
 	return out
-}
-
-// repositoryOf returns the name of an image without its tag and digest.
-func repositoryOf(image string) string {
-	image, _, _ = strings.Cut(image, "@")
-	if i := strings.LastIndexByte(image, ':'); i > strings.LastIndexByte(image, '/') {
-		image = image[:i]
-	}
-	return image
 }

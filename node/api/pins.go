@@ -128,6 +128,7 @@ func (a *API) listPins(w http.ResponseWriter, r *http.Request) error {
 		listed.Moved = moved[p.Name]
 		if !admin.Trusted(r) && isPrivate(p) {
 			listed.Image = hiddenName
+			listed.Blobs = make([]digest.Digest, len(p.Blobs))
 		}
 		out = append(out, listed)
 	}

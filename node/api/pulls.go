@@ -49,9 +49,13 @@ func (a *API) getPulls(w http.ResponseWriter, r *http.Request) error {
 	trusted := admin.Trusted(r)
 	names := a.names(trusted)
 	for _, p := range arriving {
-		out.Pulls = append(out.Pulls, Pull{
+		listed := Pull{
 			Pull: p, Image: a.imageOf(p, names, trusted), URL: names.Files[p.Name], Share: share(p), Rate: a.History.Rate(p, now), Map: p.Map,
-		})
+		}
+		if !trusted && !isPublicPull(p, listed.Image) {
+			listed.Digest = ""
+		}
+		out.Pulls = append(out.Pulls, listed)
 	}
 	return admin.WriteJSON(w, http.StatusOK, out)
 }

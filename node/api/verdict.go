@@ -24,12 +24,18 @@ type Verdict struct {
 // getStatus responds with the state of the node. With ?check=true it adds a Verdict, for which it
 // asks other hosts.
 func (a *API) getStatus(w http.ResponseWriter, r *http.Request) error {
-	if r.URL.Query().Get("check") != "true" {
-		return admin.WriteJSON(w, http.StatusOK, a.Status())
+	var s Status
+	if r.URL.Query().Get("check") == "true" {
+		// Concurrent requests share the result, so that they do not multiply the traffic to other hosts.
+		shared, _, _ := a.verdicts.Do("", func() (any, error) { return a.checkedStatus(context.WithoutCancel(r.Context())), nil })
+		s, _ = shared.(Status)
+	} else {
+		s = a.Status()
 	}
-	// Concurrent requests share the result, so that they do not multiply the traffic to other hosts.
-	shared, _, _ := a.verdicts.Do("", func() (any, error) { return a.checkedStatus(context.WithoutCancel(r.Context())), nil })
-	return admin.WriteJSON(w, http.StatusOK, shared)
+	if !admin.Trusted(r) {
+		s = hideStatus(s)
+	}
+	return admin.WriteJSON(w, http.StatusOK, s)
 }
 
 // checkedStatus returns the state of the node with a Verdict.

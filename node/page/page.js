@@ -221,7 +221,7 @@ function pullCard(p) {
   const left = p.rate && p.size > 0 ? (p.size - p.have) / p.rate : 0;
   return element("li", {},
     element("div", { class: "row" },
-      element("span", {}, element("strong", {}, p.image || p.url || (p.private ? "a private image" : "an image")), element("span", { class: "soft" }, ` layer ${p.digest.slice(7, 19)}`)),
+      element("span", {}, element("strong", {}, p.image || p.url || (p.private ? "a private image" : "an image")), element("span", { class: "soft" }, p.digest && ` layer ${p.digest.slice(7, 19)}`)),
       element("span", {}, p.size < 0 ? `${bytes(p.spooled || p.have)}, size not known yet` : `${percent(p.share)} of ${bytes(p.size)}`,
         p.rate ? `, ${bytes(p.rate)}/s, ${duration(left)} left` : "", p.streamed ? ", not stored" : "")),
     element("canvas", { role: "img", "aria-label": `${percent(p.share)} of the pieces`, "data-map": p.map, width: Math.min(p.map.length || 1, 1200), height: 1 }),
