@@ -12,11 +12,15 @@
 //	nonode.go              why no node responds, with package unit
 //	get.go                 meshd get, with package get
 //	preheat.go, pin.go...  each has the command of its name
+//	values.go, lists.go    how the values of flags are read
 //	logs.go, signals.go    logging, and stopping on SIGINT and SIGTERM
+//	logoutput.go           the formats of the log
 //
 // `meshd demo` is in package demo, and `meshd sim` in package sim. `meshd invite` and `meshd join`
 // are in package join, `meshd setup` and `meshd ca` in package setup. Package cli has what all of
 // them share. Package daemons asks dockerd and containerd how they run.
+//
+// Commands print with safetext.Fprintf, because most of what they show comes from other hosts.
 //
 // A setting is taken from its flag, else from its environment variable (MESHD_*), else from the
 // file, else from node.Default. The program exits with 0 on success, 1 if the work failed, and 2
