@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 
 	"github.com/meshd-project/meshd/node/admin/client"
@@ -27,6 +28,8 @@ func (f *AdminFlags) Client() (*client.Client, error) {
 	c, err := client.New(client.Config{
 		Addr: f.AdminAddr, TokenFile: f.AdminTokenFile, CA: f.AdminCA,
 		OwnToken: filepath.Join(f.DataDir, config.AdminTokenFile),
+		// Root changes the host's settings by what the host's node says, so it must be that node.
+		ExpectOwn: os.Geteuid() == 0 && f.AdminAddr == config.Default().Admin.Addr,
 	})
 	if err != nil {
 		return nil, Usagef("%w", err)

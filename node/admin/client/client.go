@@ -39,6 +39,9 @@ type Config struct {
 	// OwnToken is the file with the token that a node on this host has made for itself. It may be
 	// missing or unreadable.
 	OwnToken string
+	// ExpectOwn means that OwnToken, if it can be read, is the token of the node at Addr. Otherwise
+	// that is only a guess, and the client reads from another listener too.
+	ExpectOwn bool
 	// CA is a PEM file with authorities for the node's certificate. "": those of the system.
 	CA string
 }
@@ -61,6 +64,7 @@ type Client struct {
 	host      string // in URLs
 	kind      addressKind
 	token     string
+	onlyNode  bool            // the token is no guess, so a listener without it gets no request
 	hint      string          // what the user should do if the node answers with 401
 	transport *http.Transport // has no TLSClientConfig if no listener can prove who it is
 }
@@ -92,6 +96,7 @@ func New(c Config) (*Client, error) {
 		}
 	}
 	err := cl.findToken(c)
+	cl.onlyNode = cl.token != "" && (c.TokenFile != "" || c.ExpectOwn)
 	switch {
 	case err != nil:
 	case cl.kind == certified:

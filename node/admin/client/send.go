@@ -62,8 +62,9 @@ func (c *Client) send(ctx context.Context, method, path string, in any, header h
 	if !errors.Is(err, errUnproven) {
 		return resp, err
 	}
-	if c.kind == loopback && method != http.MethodGet {
-		// The node would refuse the request, and its body may have a password.
+	// A node would refuse a change at its port, and the body may have a password.
+	isHopeless := c.kind == loopback && method != http.MethodGet
+	if c.onlyNode || isHopeless {
 		return c.refusal(ctx)
 	}
 	req, err = c.newRequest(ctx, method, path, in, header)
@@ -73,7 +74,7 @@ func (c *Client) send(ctx context.Context, method, path string, in any, header h
 	return c.transport.RoundTrip(req)
 }
 
-// refusal returns the node's response to a change without the token, if anything listens.
+// refusal returns the node's response to a request without the token, if anything listens.
 func (c *Client) refusal(ctx context.Context) (*http.Response, error) {
 	req, err := c.newRequest(ctx, http.MethodHead, "/healthz", nil, nil)
 	if err != nil {

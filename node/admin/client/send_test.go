@@ -139,7 +139,7 @@ func TestImpostorAfterNodeGetsNoToken(t *testing.T) {
 	}()
 	node := admin.OfferTLS(keptOpen{l, conns, make(chan struct{})}, certificateOf(t, token))
 	stop := serveOn(t, node, admin.New(admin.Guard{Token: token}, routes))
-	c, err := New(Config{Addr: l.Addr().String(), TokenFile: file(t, "token", token)})
+	c, err := New(Config{Addr: l.Addr().String(), OwnToken: file(t, "token", token)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +162,7 @@ func TestOnlyNodeGetsTokenOnSocket(t *testing.T) {
 	serveOn(t, admin.OfferTLS(listen(t, "unix", node), certificateOf(t, token)), admin.New(admin.Guard{Token: token, AnyHost: true}, routes))
 	serveOn(t, listen(t, "unix", other), seen)
 	for _, path := range []string{node, other} {
-		c, err := New(Config{Addr: "unix:" + path, TokenFile: file(t, "token", token)})
+		c, err := New(Config{Addr: "unix:" + path, OwnToken: file(t, "token", token)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -187,6 +187,24 @@ func TestTokenOfAnotherNodeStillReads(t *testing.T) {
 	}
 	if err := c.Do(t.Context(), "DELETE", "/v1/job", nil, nil); !isUnauthorized(err) {
 		t.Errorf("a change: %v", err)
+	}
+}
+
+func TestImpostorIsNotBelievedIfTokenIsNoGuess(t *testing.T) {
+	l := listen(t, "tcp", "127.0.0.1:0")
+	serveOn(t, l, new(impostor))
+	for name, config := range map[string]Config{
+		"given token":    {TokenFile: file(t, "given", token)},
+		"expected token": {OwnToken: file(t, "own", token), ExpectOwn: true},
+	} {
+		config.Addr = l.Addr().String()
+		c, err := New(config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Get(t.Context(), "/v1/status"); !isUnauthorized(err) || !strings.Contains(err.Error(), "another program") {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
 
