@@ -11,9 +11,12 @@ import (
 // Adopt offers a blob of the store's external directory to clients and peers (store.Adopt). It
 // announces the blob only in the DHT, because gossip about all old blobs of all nodes would cause
 // too much traffic.
-func (x *Exchange) Adopt(ctx context.Context, name digest.Digest) error {
+func (x *Exchange) Adopt(ctx context.Context, name digest.Digest, public bool) error {
 	if err := x.store.AdoptContext(ctx, name); err != nil {
 		return err
+	}
+	if public {
+		x.store.MarkPublic(name)
 	}
 	x.provide(name)
 	return nil
@@ -24,11 +27,15 @@ func (x *Exchange) adoptFor(q fetch.Request) bool {
 	if !q.From.Has(fetch.Containerd) || x.cfg.MayAdopt == nil || !x.cfg.MayAdopt(q) {
 		return false
 	}
-	err := x.store.Adopt(storeName(q))
-	if err == nil {
-		x.announce(storeName(q), true)
+	name := storeName(q)
+	if x.store.Adopt(name) != nil {
+		return false
 	}
-	return err == nil
+	if q.Authorization == "" { // MayAdopt has asked the registry
+		x.store.MarkPublic(name)
+	}
+	x.announce(name, true)
+	return true
 }
 
 // Busy reports whether any caller on this node waits for a blob that is being fetched.

@@ -27,8 +27,6 @@ func (g *fakeGossip) Announce(d digest.Digest, holding bool) {
 
 func (g *fakeGossip) Holders(digest.Digest) []peer.ID { return nil }
 
-func (g *fakeGossip) HasWhole(digest.Digest) (inZone, anywhere bool) { return false, false }
-
 func (g *fakeGossip) heard(d digest.Digest) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

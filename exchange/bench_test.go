@@ -192,7 +192,7 @@ func BenchmarkWarmPull(b *testing.B) {
 	url := front(b, n, want(d, benchSize))
 	curl(b, url)
 	for {
-		if _, ok := n.Stat(d); ok {
+		if _, ok := n.Stat(testRepository, d); ok {
 			break
 		}
 		time.Sleep(10 * time.Millisecond)
@@ -215,7 +215,7 @@ func BenchmarkPeerPull(b *testing.B) {
 	a := startNode(b, nodeConfig{zone: "a", origin: o})
 	curl(b, front(b, a, want(d, benchSize)))
 	for {
-		if _, ok := a.Stat(d); ok {
+		if _, ok := a.Stat(testRepository, d); ok {
 			break
 		}
 		time.Sleep(10 * time.Millisecond)

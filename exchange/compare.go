@@ -5,23 +5,27 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/ask"
-	"github.com/opencontainers/go-digest"
+	"github.com/meshd-project/meshd/internal/blobid"
 )
 
 // A node cannot verify a part of a blob. When it meets a peer that has verified the whole, it compares the
 // hashes of its pieces with the peer's, and drops its pieces if one differs.
 
 // hashesProtocol is the id of the streams on which a node asks for the piece hashes of a complete blob.
-// It writes the blob's name and a newline, and reads 32 bytes for each piece.
+// It writes a line with the blob's id and its proof (package blobid),
+// and reads 32 bytes for each piece.
 const hashesProtocol protocol.ID = "/meshd/hashes/1"
 
 const (
@@ -37,9 +41,10 @@ func (x *Exchange) sendHashes(_ context.Context, from peer.ID, s io.ReadWriter) 
 	if err != nil {
 		return err
 	}
-	d, err := digest.Parse(strings.TrimSuffix(line, "\n"))
-	if err != nil {
-		return err
+	id, proof, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
+	d := x.store.NameOf(digest.Digest(id))
+	if !blobid.IsProof(proof, d, string(from)) {
+		return errNotHere
 	}
 	if !x.quarantine.allowed(from) {
 		return errors.New("peer is not allowed")
@@ -97,7 +102,7 @@ func (x *Exchange) findDifference(ctx context.Context, from peer.ID, info store.
 	defer cancel()
 	hashes := make([]byte, swarm.LayoutOf(info.Size).Pieces()*sha256.Size)
 	err = ask.Peer(ctx, x.host, from, hashesProtocol, func(s io.ReadWriter) error {
-		if _, err := io.WriteString(s, info.Digest.String()+"\n"); err != nil {
+		if _, err := fmt.Fprintln(s, blobid.Of(info.Digest), blobid.Proof(info.Digest, string(x.self))); err != nil {
 			return err
 		}
 		_, err := io.ReadFull(s, hashes)

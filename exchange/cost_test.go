@@ -51,7 +51,7 @@ func TestPiecesAreSentInFewCalls(t *testing.T) {
 			return sent
 		}})
 		a.mustPull(want(d, size), data)
-		testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := a.Stat(digest.FromBytes(data)); return ok })
+		testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := a.Stat(testRepository, digest.FromBytes(data)); return ok })
 		b := startNode(t, nodeConfig{zone: "a", edit: edit})
 		mesh(t, a, b)
 		b.mustPull(want(d, size), data)

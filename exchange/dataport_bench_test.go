@@ -21,12 +21,13 @@ import (
 	"github.com/meshd-project/meshd/e2e/testkit"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/opencontainers/go-digest"
+	"golang.org/x/sync/errgroup"
+
 	"github.com/meshd-project/meshd/e2e/table"
 	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
-	"github.com/opencontainers/go-digest"
-	"golang.org/x/sync/errgroup"
 )
 
 // planeStreams is how many requests for pieces a benchmark keeps running at a time: as many as a
@@ -153,7 +154,7 @@ func pair(b *testing.B, edit func(*Config)) (holder, asker *node, file string, d
 	file, d = bigBlob(b)
 	holder = startNode(b, nodeConfig{zone: "a", origin: newHTTPOrigin(b, file), edit: edit})
 	curl(b, front(b, holder, want(d, benchSize)))
-	testkit.Eventually(b, "the complete blob on disk", func() bool { _, ok := holder.Stat(d); return ok })
+	testkit.Eventually(b, "the complete blob on disk", func() bool { _, ok := holder.Stat(testRepository, d); return ok })
 	asker = startNode(b, nodeConfig{zone: "a", edit: edit})
 	mesh(b, holder, asker)
 	return holder, asker, file, d

@@ -18,9 +18,6 @@ type demand struct {
 	purpose purpose
 	holder  peer.ID    // set by Copy: a node of this zone that has the blob
 	waiting trace.Span // of the client
-	// ownNameOnly keeps a private blob from being fetched under its public name. Open sets it after
-	// such a fetch has failed.
-	ownNameOnly bool
 }
 
 // purpose says what the caller does with a blob.
@@ -34,11 +31,14 @@ const (
 
 // storeName returns the name under which a blob is fetched and stored.
 func storeName(q fetch.Request) digest.Digest {
-	if !q.IsPrivate() {
-		return q.Digest
-	}
-	name, _ := store.Scoped(q.Encoded().Registry, q.Digest) // without a name, open refuses the blob
+	name, _ := store.Name(q.Encoded().Registry, q.Digest) // without a name, open refuses the blob
 	return name
+}
+
+// contentOf returns the digest in a name, by which people know the blob.
+func contentOf(name digest.Digest) digest.Digest {
+	content, _ := store.Content(name)
+	return content
 }
 
 // origin returns the origin for the core. It is zero if the blob comes from peers only.

@@ -123,10 +123,10 @@
 //
 // # Names
 //
-// The name of a public blob is its digest. A private blob has the name that store.Scoped makes
-// from registry and digest, and a file without a known digest has the name that store.File makes.
-// Peers are told the same names. A private layer that the mesh already has as a public blob is
-// fetched and stored under the public name (publiccopy.go).
+// A blob has the name that store.Scoped makes from its registry and digest. A file without a known
+// digest has the name that store.File makes. Only seeds that are to read a blob are told its name.
+// Other nodes see its id (package blobid), and get pieces only if they prove that they know the name.
+// public.go decides which blobs a request without credentials gets.
 //
 // # Trust
 //

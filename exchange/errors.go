@@ -6,8 +6,9 @@ import (
 	"fmt"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
 // Errors for callers to compare with errors.Is. The errors that the package returns wrap them and
@@ -15,6 +16,7 @@ import (
 // types.
 var (
 	ErrNoProvider    = errors.New("no peer and no origin has the blob")
+	ErrNotPublic     = errors.New("the blob is not known to be public")
 	ErrCorruptOrigin = errors.New("origin's bytes do not match the digest")
 	ErrRestarted     = errors.New("bytes already read proved wrong and are being fetched again")
 	ErrAbandoned     = errors.New("fetch stopped because no client reads the blob")
@@ -36,7 +38,7 @@ type CorruptOriginError struct {
 }
 
 func (e *CorruptOriginError) Error() string {
-	return fmt.Sprintf("%v: %s from %s/%s", ErrCorruptOrigin, e.Digest, e.Origin.Registry, e.Origin.Repository)
+	return fmt.Sprintf("%v: %s from %s/%s", ErrCorruptOrigin, contentOf(e.Digest), e.Origin.Registry, e.Origin.Repository)
 }
 
 func (e *CorruptOriginError) Unwrap() error { return ErrCorruptOrigin }
@@ -50,7 +52,7 @@ type RefusedError struct {
 }
 
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("seed %s cannot fetch %s: %s", e.Seed, e.Digest, cmp.Or(kindTexts[e.Kind], "unknown error"))
+	return fmt.Sprintf("seed %s cannot fetch %s: %s", e.Seed, contentOf(e.Digest), cmp.Or(kindTexts[e.Kind], "unknown error"))
 }
 
 func (e *RefusedError) Unwrap() error { return ErrNoProvider }

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
-	"github.com/opencontainers/go-digest"
 )
 
 // Evidence proves that a peer signed a wrong hash for a piece: the hash differs from that of the
@@ -41,7 +43,7 @@ func (e Evidence) Check() error {
 	if bytes.Equal(signed, proven) {
 		return errors.New("evidence against " + e.Peer.String() + ": the hashes are the same")
 	}
-	if err := e.Digest.Validate(); err != nil || e.Size < 0 || e.Piece < 0 {
+	if err := store.CheckName(e.Digest); err != nil || e.Size < 0 || e.Piece < 0 {
 		return fmt.Errorf("evidence against %s: invalid digest, size or piece number", e.Peer)
 	}
 	a := wire.Attestation{Hash: swarm.Hash(signed), Attester: swarm.PeerID(e.Peer), Signature: e.Signature}

@@ -16,6 +16,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto/pb"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/opencontainers/go-digest"
+	"golang.org/x/sync/semaphore"
+
 	"github.com/meshd-project/meshd/exchange/control"
 	"github.com/meshd-project/meshd/exchange/dataport"
 	"github.com/meshd-project/meshd/exchange/pace"
@@ -24,8 +27,6 @@ import (
 	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/lrucache"
-	"github.com/opencontainers/go-digest"
-	"golang.org/x/sync/semaphore"
 )
 
 var log = logging.Logger("meshd/exchange")
@@ -60,7 +61,8 @@ type Exchange struct {
 	prefetches prefetches          // blobs that clients are expected to open
 	newBlobs   newBlobs            // that the DHT has yet to hear of
 	mirrors    *mirrorNotes        // blobs that are read from the registry first
-	throttled  recent[string]      // registries that have rate limited a seed
+	visibility *visibility
+	throttled  recent[string] // registries that have rate limited a seed
 
 	// compared has the partial blobs that were compared with a verified copy, and how many bytes
 	// each had then (compare.go).
@@ -130,9 +132,11 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 	x.pulls.traces = cfg.Traces
 	x.transfers = transfers{workers: &x.workers, byKey: make(map[any]transfer)}
 	x.mirrors = newMirrorNotes(cfg, &x.pulls)
+	x.visibility = newVisibility(st, &x.pulls)
 	x.peers = control.New(control.Config{
 		Host: h, Card: card, MaxStreams: 2 * cfg.MaxPeers, IdleTimeout: idleTimeout, ProgressTimeout: progressTimeout,
 		Post: x.postOfPeer, Receive: x.receive, Go: x.workers.start, Unanswered: x.unanswered,
+		Names:    func(id digest.Digest) digest.Digest { return x.storage.nameOf(id) },
 		Fetching: func(d digest.Digest) bool { return x.pulls.get(d) != nil },
 	})
 	x.port, err = dataport.New(dataport.Config{
@@ -163,7 +167,7 @@ func (x *Exchange) connectParts(o Origin, n notary) {
 	x.downloads = &downloads{intake: in, self: x.self, peers: x.peers, port: x.port, quarantine: &x.quarantine}
 	x.uploads = &uploads{inbox: x.inbox, storage: x.storage, pulls: &x.pulls, peers: x.peers, notary: n, traces: cfg.Traces}
 	x.originReads = &originReads{
-		intake: in, origin: o, notary: n, mirrors: x.mirrors, rangeLogs: x.rangeLogs,
+		intake: in, origin: o, notary: n, mirrors: x.mirrors, visibility: x.visibility, rangeLogs: x.rangeLogs,
 		seed: cfg.Seed, logins: cfg.SeedLogins, tunnelled: cfg.Tunnelled, headBlob: cfg.HeadBlob,
 	}
 }
@@ -248,5 +252,6 @@ func (x *Exchange) receive(ctx context.Context, from peer.ID, m swarm.Message) {
 		}
 	}
 	x.mirrors.noteFlag(m)
+	x.visibility.noteFlag(m)
 	x.post(swarm.Received{From: swarm.PeerID(from), Msg: m})
 }

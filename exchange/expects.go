@@ -26,7 +26,7 @@ type question struct {
 // bytes may take minutes if the origin pauses, and a second read from that origin would be no
 // faster.
 func (x *Exchange) Expects(ctx context.Context, q fetch.Request) bool {
-	return x.expects(ctx, x.pullName(q), q.OriginDown)
+	return x.expects(ctx, storeName(q), q.OriginDown)
 }
 
 func (x *Exchange) expects(ctx context.Context, name digest.Digest, peersOnly bool) bool {

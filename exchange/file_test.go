@@ -80,7 +80,7 @@ func TestFile(t *testing.T) {
 		if _, err := n.Open(t.Context(), want(name, -1)); !errors.Is(err, ErrInvalidDigest) {
 			t.Errorf("a want without File: %v", err)
 		}
-		if _, ok := n.Stat(name); ok {
+		if _, ok := n.Stat(testRepository, name); ok {
 			t.Error("Stat returns the size of a file")
 		}
 	}

@@ -9,14 +9,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+	"golang.org/x/sync/errgroup"
+
 	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/exchange/readorder"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/exchange/wire"
-	"github.com/opencontainers/go-digest"
-	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -52,10 +53,11 @@ func (e *storeError) Error() string { return e.err.Error() }
 // originReads gets pieces from origins, and signs their hashes.
 type originReads struct {
 	intake
-	origin  Origin // nil: this node reads no registry
-	notary  notary
-	mirrors *mirrorNotes
-	order   readorder.Queues
+	origin     Origin // nil: this node reads no registry
+	notary     notary
+	mirrors    *mirrorNotes
+	visibility *visibility
+	order      readorder.Queues
 
 	rangeLogs *rangeLogs
 
@@ -198,16 +200,19 @@ func (rs *originReads) request(ctx context.Context, p *pull, q OriginRequest, fo
 	}
 	q.Kind = p.origins.contentKind()
 	rs.requests.Add(1)
-	return rs.mirrors.openOrigin(ctx, rs.origin, p, q, forRanges)
+	body, err := rs.mirrors.openOrigin(ctx, rs.origin, p, q, forRanges)
+	if err == nil && q.Authorization == "" && !body.Private {
+		rs.visibility.markPublic(p.digest)
+	}
+	return body, err
 }
 
-// contentAt returns the digest by which an origin knows a blob. The name of a private blob is
-// valid for one registry only. contentAt fails if a peer has combined the name with an origin in
-// another registry.
-func contentAt(d digest.Digest, o swarm.OriginRef) (digest.Digest, error) {
-	content, scoped := store.Content(d)
-	if id, err := store.Scoped(o.Registry, content); scoped && (err != nil || id != d) {
-		return "", &originError{swarm.OriginRefused, fmt.Sprintf("private blob %s is not of registry %s", content, o.Registry)}
+// contentAt returns the digest by which an origin knows a blob. It fails if a peer has combined the
+// name of a blob with an origin in another registry.
+func contentAt(name digest.Digest, o swarm.OriginRef) (digest.Digest, error) {
+	content, _ := store.Content(name)
+	if want, _ := store.Name(o.Registry, content); want != name {
+		return "", &originError{swarm.OriginRefused, fmt.Sprintf("blob %s is not of registry %s", content, o.Registry)}
 	}
 	return content, nil
 }

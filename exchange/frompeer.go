@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshd-project/meshd/exchange/control"
 	"github.com/meshd-project/meshd/exchange/dataport"
 	"github.com/meshd-project/meshd/exchange/pace"
@@ -16,6 +17,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/blobid"
 )
 
 var errTimeout = errors.New("piece took too long")
@@ -324,7 +326,7 @@ func (d *download) attest(hash swarm.Hash) (wire.Attestation, error) {
 // ask asks the peer for the piece. It returns the answer if that brings the piece, and else a
 // pieceError.
 func (d *download) ask(ctx context.Context) (*http.Response, error) {
-	header := http.Header{}
+	header := http.Header{wire.HeaderProof: {blobid.Proof(d.Digest, string(d.self))}}
 	if d.inBlocks {
 		wire.SetFirstBlock(header, d.first)
 	}

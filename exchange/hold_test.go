@@ -43,7 +43,7 @@ func TestRefusedCopyIsNoFaultOfTheDisk(t *testing.T) {
 	if err := seed.Copy(t.Context(), host.host.ID(), Used{Digest: b, Size: 1 << 20}); !errors.Is(err, store.ErrNoSpareRoom) {
 		t.Errorf("the copy: %v", err)
 	}
-	if _, kept := seed.Stat(a); !kept || seed.storage.disk.err != nil {
+	if _, kept := seed.Stat(testRepository, a); !kept || seed.storage.disk.err != nil {
 		t.Errorf("the pulled blob is kept: %v; the disk: %v", kept, seed.storage.disk.err)
 	}
 }

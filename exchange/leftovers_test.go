@@ -302,7 +302,7 @@ func TestRangesGoThroughTheSeed(t *testing.T) {
 						t.Errorf("the download took %v on the virtual clock", took)
 					}
 				}
-				if _, verified := nodes[0].Stat(d); atSeed.sent.Load() != int64(len(data)) || atHosts.sent.Load() != 0 || !verified {
+				if _, verified := nodes[0].Stat(testRepository, d); atSeed.sent.Load() != int64(len(data)) || atHosts.sent.Load() != 0 || !verified {
 					t.Errorf("the seed has read %s copies, the hosts %s; verified: %t", copies(atSeed, data), copies(atHosts, data), verified)
 				}
 			})
@@ -447,7 +447,7 @@ func TestOpenRangeContinuesClosedOnes(t *testing.T) {
 		n.pullPart(t, data, d, 0, 1<<20, true)
 		n.pullPart(t, data, d, 2<<20, 2<<20, false)
 		time.Sleep(time.Second)
-		if _, verified := n.Stat(d); !verified || o.sent.Load() != int64(len(data)) {
+		if _, verified := n.Stat(testRepository, d); !verified || o.sent.Load() != int64(len(data)) {
 			t.Errorf("%s copies; verified: %t", copies(o, data), verified)
 		}
 	})

@@ -6,9 +6,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
@@ -63,7 +61,7 @@ func (x *Exchange) leaveLimitedSeed(ctx context.Context, seed peer.ID, p *pull) 
 	if x.cfg.SeedLogins == nil || !x.cfg.SeedLogins.Has(seed, ref.Registry) {
 		return
 	}
-	if !isPrivate(p.digest) || x.cfg.Throttled(ref.Registry) {
+	if !x.visibility.needsCredentials(blobAt{p.digest, ref}) || x.cfg.Throttled(ref.Registry) {
 		return
 	}
 	_, tested := p.limitedSeeds.LoadOrStore(seed, true)
@@ -97,9 +95,4 @@ func (rs *originReads) sendsToClient(ctx context.Context, p *pull, ref swarm.Ori
 	defer body.Close()
 	_, err = io.CopyN(io.Discard, body, 1)
 	return err == nil
-}
-
-func isPrivate(name digest.Digest) bool {
-	_, private := store.Content(name)
-	return private
 }

@@ -60,7 +60,7 @@ func TestMaxWaiting(t *testing.T) {
 	o := newOrigin(kept, data)
 	n := startNode(t, nodeConfig{zone: "a", origin: o, edit: func(c *Config) { c.MaxWaiting = 2 }})
 	n.mustPull(want(k, int64(len(kept))), kept)
-	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(k); return ok })
+	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(testRepository, k); return ok })
 	gate := make(chan struct{})
 	o.mu.Lock()
 	o.gate = gate

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
@@ -161,7 +162,7 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 		if x.refusesUnasked(a) {
 			return
 		}
-		sent := x.peers.Send(ctx, peer.ID(a.To), x.mirrors.withFlag(a.Msg))
+		sent := x.peers.Send(ctx, peer.ID(a.To), x.visibility.withFlag(x.mirrors.withFlag(a.Msg)))
 		if !sent {
 			x.loop.pending = append(x.loop.pending, swarm.MemberLost{ID: a.To})
 		}

@@ -314,6 +314,11 @@ func simulatedMesh(t *testing.T, configs ...nodeConfig) (nodes []*node) {
 	return nodes
 }
 
+var testRepository = wire.RefOf(testRef)
+
+// nameOf returns the name in the store of a blob of testRef.
+func nameOf(d digest.Digest) digest.Digest { return storeName(want(d, -1)) }
+
 func want(d digest.Digest, size int64) fetch.Request {
 	return fetch.Request{Digest: d, Size: size, Ref: wire.RefOf(testRef), From: fetch.Mesh}
 }

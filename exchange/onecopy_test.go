@@ -71,7 +71,7 @@ func TestSeedEvictsNothingForABlobThatItCannotRead(t *testing.T) {
 		ofSeed.fail = errDenied
 		ofSeed.mu.Unlock()
 		nodes[1].mustPull(w, data)
-		if _, stays := nodes[0].Stat(nextDigest); !stays {
+		if _, stays := nodes[0].Stat(testRepository, nextDigest); !stays {
 			t.Error("the seed has evicted its blob")
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Open finds a blob on disk, joins the fetch that is under way, or starts one. It returns once the
@@ -21,11 +22,22 @@ import (
 //
 // If the fetch fails, Open returns its error. It returns ErrBusy if too many clients wait, and
 // ErrNoProvider if there was no sign of the blob for openTimeout. When ctx ends, Open
-// returns the error of ctx, but the fetch goes on. A private blob needs a sha256 digest
-// (store.ErrUnsupported). Open refuses the name of a private blob as the digest, and the name of
-// a file unless the kind is fetch.File, so that a client that knows such a name cannot read the blob
-// with it.
+// returns the error of ctx, but the fetch goes on. A request that is not private gets only a public
+// blob (public.go). Open refuses the name of a blob as the digest, and the name of a file unless the
+// kind is fetch.File, so that a client that knows such a name cannot read the blob with it.
 func (x *Exchange) Open(ctx context.Context, q fetch.Request) (*Handle, error) {
+	h, err := x.openAndWait(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	if err := x.checkPublic(ctx, q, h); err != nil {
+		_ = h.Close()
+		return nil, err
+	}
+	return h, nil
+}
+
+func (x *Exchange) openAndWait(ctx context.Context, q fetch.Request) (*Handle, error) {
 	started := time.Now()
 	w := demand{Request: q, waiting: trace.SpanFromContext(ctx)}
 	delivery := DeliveryOf(ctx)
@@ -50,10 +62,8 @@ func (x *Exchange) Open(ctx context.Context, q fetch.Request) (*Handle, error) {
 		}
 		delivery.Add(Supplier{}, 0, time.Since(started))
 		_ = h.Close()
-		w.ownNameOnly = w.IsPrivate() && h.want.Digest == w.Digest && ctx.Err() == nil
 		// The core may have given up the pull just before it heard of this client.
-		mayWork := w.ownNameOnly || x.mayConcernOthers(h.pull, err)
-		if !retry || !mayWork {
+		if !retry || !x.mayConcernOthers(h.pull, err) {
 			return nil, fmt.Errorf("open %s: %w", w.Digest, err)
 		}
 	}
@@ -86,50 +96,37 @@ func (x *Exchange) open(w demand) (*Handle, error) {
 	if w.Digest == w.Digest.Algorithm().FromBytes(nil) {
 		return &Handle{x: x}, nil
 	}
-	if h, err := x.openStored(w); !errors.Is(err, store.ErrNotFound) {
+	q := w.Request
+	name, err := store.Name(q.Encoded().Registry, q.Digest)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", q.Digest, err)
+	}
+	w.Digest = name
+	h, err := x.openStored(w)
+	if errors.Is(err, store.ErrNotFound) && x.adoptFor(q) {
+		h, err = x.openStored(w)
+	}
+	if !errors.Is(err, store.ErrNotFound) {
 		return h, err
 	}
-	public := w
-	if w.IsPrivate() {
-		name, err := store.Scoped(w.Encoded().Registry, w.Digest)
-		if err != nil {
-			return nil, fmt.Errorf("open %s: %w", w.Digest, err)
-		}
-		w.Digest = name
-		if h, err := x.openStored(w); !errors.Is(err, store.ErrNotFound) {
-			return h, err
-		}
-	}
-	adopted := x.adoptFor(public.Request)
-	if adopted {
-		if h, err := x.openStored(w); !errors.Is(err, store.ErrNotFound) {
-			return h, err
-		}
-	}
-	if w.IsPrivate() && x.prefersPublicCopy(public, w.Digest) {
-		w = public
-		w.From &^= fetch.Seeds // they would read the private repository without credentials
-	}
-	h, err := x.joinWithinLimit(w)
+	h, err = x.joinWithinLimit(w)
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", public.Digest, err)
+		return nil, fmt.Errorf("open %s: %w", q.Digest, err)
 	}
 	return h, nil
 }
 
 // Stat returns the size of a public blob that is complete on disk.
-func (x *Exchange) Stat(d digest.Digest) (size int64, ok bool) {
-	if d.Validate() != nil {
-		return 0, false
-	}
-	if _, scoped := store.Content(d); scoped || store.IsFile(d) {
+func (x *Exchange) Stat(ref oci.Ref, d digest.Digest) (size int64, ok bool) {
+	name, err := store.Scoped(ref.Encoded().Registry, d)
+	if err != nil {
 		return 0, false
 	}
 	if d == d.Algorithm().FromBytes(nil) {
 		return 0, true
 	}
-	info, err := x.store.Stat(d)
-	if err != nil || !info.Complete {
+	info, _ := x.store.Stat(name)
+	if !info.Complete || !info.Public {
 		return 0, false
 	}
 	return info.Size, true
@@ -137,9 +134,8 @@ func (x *Exchange) Stat(d digest.Digest) (size int64, ok bool) {
 
 // Has reports whether Open would find a blob complete on disk.
 func (x *Exchange) Has(q fetch.Request) bool {
-	public, _ := x.store.Stat(q.Digest)
-	own, _ := x.store.Stat(storeName(q))
-	return public.Complete || own.Complete
+	info, _ := x.store.Stat(storeName(q))
+	return info.Complete
 }
 
 func (x *Exchange) openStored(w demand) (*Handle, error) {
@@ -192,6 +188,7 @@ func (x *Exchange) join(w demand) (*Handle, error) {
 	origin := w.origin()
 	if !origin.Zero() {
 		p.origins.add(origin, w.Kind, w.Authorization)
+		x.visibility.noteWant(blobAt{w.Digest, origin}, w.IsPrivate())
 		p.mirrors.noteClient(x.cfg.HasMirror(origin.Registry))
 	}
 	p.trace.Follow(w.waiting)

@@ -9,7 +9,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/fetch"
 )
@@ -126,7 +125,7 @@ func (o *origins) best(ref swarm.OriginRef) swarm.OriginRef {
 func (o *origins) failed(d digest.Digest, ref swarm.OriginRef, kind swarm.OriginErrorKind, err error) (another bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.err = fmt.Errorf("fetch %s from %s/%s: %w", d, ref.Registry, ref.Repository, err)
+	o.err = fmt.Errorf("fetch %s from %s/%s: %w", contentOf(d), ref.Registry, ref.Repository, err)
 	if kind == swarm.OriginNoRange {
 		return false // it has the blob, and will be asked for the whole
 	}
@@ -197,10 +196,9 @@ func (o *origins) lastError() error {
 }
 
 // mayRead returns the credentials to read an origin with: those of the local client that has named
-// it, or else this seed's own if the blob is private. A blob with a public name is never read with
-// the seed's credentials, because every client may get it. mayRead returns an error if this node
-// reads no origins at all, or if no local client has named this one and its registry is not listed
-// (Origin.Listed). p is nil if the blob has no pull.
+// it, or else this seed's own if a peer has asked for a private blob. mayRead returns an error if this
+// node reads no origins at all, or if no local client has named this one and its registry is not
+// listed (Origin.Listed). p is nil if the blob has no pull.
 func (rs *originReads) mayRead(ctx context.Context, p *pull, o swarm.OriginRef) (authorization string, err error) {
 	if rs.origin == nil {
 		return "", &originError{swarm.OriginRefused, "this node reads no origin"}
@@ -208,7 +206,7 @@ func (rs *originReads) mayRead(ctx context.Context, p *pull, o swarm.OriginRef) 
 	var local, private bool
 	if p != nil {
 		authorization, local = p.origins.use(o)
-		_, private = store.Content(p.digest)
+		private = rs.visibility.needsCredentials(blobAt{p.digest, o})
 	}
 	switch {
 	case local:

@@ -1,9 +1,10 @@
 package exchange
 
 import (
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/exchange/dataport"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
 )
 
 // Lazy pullers, and pulls that were given up, leave partial blobs in the store. Peers get their
@@ -89,4 +90,12 @@ func (s *storage) introduceBlob(d digest.Digest) {
 	if info.PieceSize == l.PieceSize {
 		s.post(swarm.Held{Digest: d, Size: info.Size, Have: swarm.FullBitmap(l.Pieces())})
 	}
+}
+
+// nameOf implements wire.Names.
+func (s *storage) nameOf(id digest.Digest) digest.Digest {
+	if p := s.pulls.get(id); p != nil {
+		return p.digest
+	}
+	return s.store.NameOf(id)
 }

@@ -212,7 +212,7 @@ func TestPartsDoNotPushOutTheCache(t *testing.T) {
 		t.Errorf("usage %+v, not kept: %+v", u, a.Status().NotKept)
 	}
 	a.mustPull(want(d, int64(len(data))), data)
-	if _, ok := a.Stat(od); !ok || a.Status().StreamedBytes == 0 {
+	if _, ok := a.Stat(testRepository, od); !ok || a.Status().StreamedBytes == 0 {
 		t.Errorf("the other blob is here: %t; %d bytes were streamed", ok, a.Status().StreamedBytes)
 	}
 }

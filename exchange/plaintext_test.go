@@ -65,7 +65,7 @@ func holder(t *testing.T, data []byte, edit func(*Config)) (*node, *tap) {
 		return wire
 	}})
 	n.mustPull(want(digest.FromBytes(data), int64(len(data))), data)
-	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(digest.FromBytes(data)); return ok })
+	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(testRepository, digest.FromBytes(data)); return ok })
 	return n, wire
 }
 

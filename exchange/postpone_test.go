@@ -19,7 +19,7 @@ func TestPreheatWaitsForTheDiskAndClientDoesNot(t *testing.T) {
 			} else if err := n.Fetch(t.Context(), w, nil); err != nil {
 				t.Fatal(err)
 			}
-			testkit.Eventually(t, "the commit", func() bool { _, ok := n.Stat(d); return ok })
+			testkit.Eventually(t, "the commit", func() bool { _, ok := n.Stat(testRepository, d); return ok })
 			sidecar, err := os.Stat(filepath.Join(dir, "blobs", "sha256", d.Encoded()+".meta"))
 			if err != nil {
 				t.Fatal(err)

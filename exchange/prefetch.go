@@ -30,7 +30,7 @@ func (x *Exchange) Prefetch(ctx context.Context, w fetch.Request) (wait func() e
 		return func() error { return errThrottled }
 	}
 	var before int64
-	if p := x.pulls.get(x.pullName(w)); p != nil {
+	if p := x.pulls.get(storeName(w)); p != nil {
 		before = p.state.sources().received()
 	}
 	h, err := x.open(demand{Request: w, purpose: toPrefetch})
@@ -74,20 +74,16 @@ func (x *Exchange) HasRoom(wants []fetch.Request) bool {
 	var missing int64
 	for _, w := range wants {
 		own, _ := x.store.Stat(storeName(w))
-		public, _ := x.store.Stat(w.Digest)
-		missing += max(min(w.Size, swarm.MaxBlobSize)-max(own.Room, public.Room), 0)
+		missing += max(min(w.Size, swarm.MaxBlobSize)-own.Room, 0)
 	}
 	return missing == 0 || x.store.FitsForClient(missing) == nil
 }
 
 // Expedite keeps a layer that is being fetched from waiting for lower layers, because a client is
-// expected to need it for another image. The layer may be public or private.
+// expected to need it for another image.
 func (x *Exchange) Expedite(ref oci.Ref, layer digest.Digest) {
-	for _, private := range []bool{false, true} {
-		name := storeName(fetch.Request{Ref: ref, Digest: layer, Private: private})
-		if p := x.pulls.get(name); p != nil {
-			x.tryPost(pullEvent{swarm.InOtherImage{Digest: name}, p})
-		}
+	if p := x.pulls.get(storeName(fetch.Request{Ref: ref, Digest: layer})); p != nil {
+		x.tryPost(pullEvent{swarm.InOtherImage{Digest: p.digest}, p})
 	}
 }
 

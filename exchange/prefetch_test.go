@@ -74,7 +74,7 @@ func TestPrefetchedBytesKeepTheirSource(t *testing.T) {
 					t.Errorf("from %s: %+v", source, s)
 				}
 				n.wantSources(w, map[string]int64{fromDisk: size})
-				if _, public := n.Stat(d); public != (authorization == "") {
+				if _, public := n.Stat(testRepository, d); public != (authorization == "") {
 					t.Errorf("stored as a public blob: %v", public)
 				}
 			}
@@ -124,7 +124,7 @@ func TestPrefetchEndsAtTheSeed(t *testing.T) {
 	_ = wait()
 	testkit.Eventually(t, "the end at the seed", func() bool { return len(seed.Status().Pulls) == 0 && o.open.Load() == 0 })
 	release()
-	if _, complete := seed.Stat(d); complete {
+	if _, complete := seed.Stat(testRepository, d); complete {
 		t.Error("the seed has read all of the blob")
 	}
 	host.mustPull(want(d, 8<<20), data)

@@ -52,7 +52,7 @@ func TestPrivateBlobNeedsCredentials(t *testing.T) {
 				t.Errorf("%s: opened %d bytes", name, h.Size())
 			}
 			cancel()
-			if _, ok := n.Stat(w.Digest); ok {
+			if _, ok := n.Stat(testRepository, w.Digest); ok {
 				t.Errorf("%s: Stat returns its size", name)
 			}
 		}
@@ -70,7 +70,7 @@ func TestPrivateBlobNeedsCredentials(t *testing.T) {
 	o.blobs[pd], o.auth = public, ""
 	o.mu.Unlock()
 	a.mustPull(want(pd, -1), public)
-	testkit.Eventually(t, "public copy stored", func() bool { _, ok := a.Stat(pd); return ok })
+	testkit.Eventually(t, "public copy stored", func() bool { _, ok := a.Stat(testRepository, pd); return ok })
 	requests := o.requests.Load()
 	known := want(pd, -1)
 	known.Authorization = "Basic xyz"

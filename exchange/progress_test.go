@@ -85,7 +85,7 @@ func TestSlowPeerIsReplacedByOrigin(t *testing.T) {
 	b := startNode(t, nodeConfig{zone: "a", origin: o, edit: func(c *Config) { c.Swarm.SlowTime = 400 * time.Millisecond }})
 	mesh(t, a, b)
 	a.mustPull(want(d, -1), data)
-	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := a.Stat(d); return ok })
+	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := a.Stat(testRepository, d); return ok })
 	before := o.sent.Load()
 	b.mustPull(want(d, int64(len(data))), data)
 	st := b.Status()

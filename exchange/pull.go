@@ -7,10 +7,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
-	"github.com/opencontainers/go-digest"
+	"github.com/meshd-project/meshd/internal/blobid"
 )
 
 // pull is one blob on its way into the store. All clients that want the blob share it. It
@@ -19,7 +21,8 @@ import (
 //
 // Its parts have locks of their own, and only their methods change them.
 type pull struct {
-	digest   digest.Digest
+	digest   digest.Digest // the name in the store
+	id       digest.Digest
 	started  time.Time
 	previous *pull         // an earlier pull of the digest, if its partial blob is still open
 	left     chan struct{} // closed when this pull is no longer the active one for its digest
@@ -48,6 +51,7 @@ type pull struct {
 	// of it (rangelog.go).
 	requestedWhole atomic.Bool
 
+	public        atomic.Bool               // see public.go
 	originAsked   atomic.Pointer[time.Time] // when the origin was first asked (waits.go)
 	loggedReasons atomic.Uint32             // a bit for each swarm.Reason (reasons.go)
 	limitedSeeds  sync.Map                  // by peer.ID: seeds that have reported a rate limit (limitedseed.go)
@@ -55,14 +59,14 @@ type pull struct {
 
 func newPull(d digest.Digest, previous *pull) *pull {
 	p := &pull{
-		digest: d, previous: previous, left: make(chan struct{}), finished: make(chan struct{}), started: time.Now(),
+		digest: d, id: blobid.Of(d), previous: previous, left: make(chan struct{}), finished: make(chan struct{}), started: time.Now(),
 		users: users{refs: 1}, mirrors: newMirrorUse(), origins: origins{firstFailure: make(chan struct{})},
 	}
 	p.state = newBlobState(d, &p.users, p.left)
 	return p
 }
 
-// pulls is the table of all pulls, by digest.
+// pulls is the table of all pulls, by the ids of their blobs.
 type pulls struct {
 	mu      sync.Mutex
 	active  map[digest.Digest]*pull
@@ -75,22 +79,23 @@ func newPulls() pulls {
 	return pulls{active: make(map[digest.Digest]*pull), closing: make(map[digest.Digest]*pull)}
 }
 
-// get returns the pull of a digest, nil if there is none.
+// get returns the pull of the blob with a name or an id, nil if there is none.
 func (t *pulls) get(d digest.Digest) *pull {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.active[d]
+	return t.active[blobid.Of(d)]
 }
 
 // getOrStart returns the pull of a digest, starting it if there is none; nil after stop.
 func (t *pulls) getOrStart(d digest.Digest) *pull {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := t.active[d]
+	id := blobid.Of(d)
+	p := t.active[id]
 	if p == nil && !t.stopped {
-		p = newPull(d, t.closing[d])
-		p.trace = t.traces.Blob(d)
-		t.active[d] = p
+		p = newPull(d, t.closing[id])
+		p.trace = t.traces.Blob(contentOf(d))
+		t.active[id] = p
 	}
 	return p
 }
@@ -128,17 +133,17 @@ func (t *pulls) beginClosing(p *pull) bool {
 	if !t.leave(p) {
 		return false
 	}
-	t.closing[p.digest] = p
+	t.closing[p.id] = p
 	return true
 }
 
 // leave removes a pull from the active ones, and returns false if it is not there. The caller
 // holds t.mu.
 func (t *pulls) leave(p *pull) bool {
-	if t.active[p.digest] != p {
+	if t.active[p.id] != p {
 		return false
 	}
-	delete(t.active, p.digest)
+	delete(t.active, p.id)
 	close(p.left)
 	return true
 }
@@ -170,12 +175,12 @@ func (p *pull) giveUpError(r swarm.GiveUpReason) error {
 		}
 		fallthrough // the pull could have gone on, but the core knew of no reader
 	case swarm.GaveUpAbandoned:
-		return fmt.Errorf("%s: %w", p.digest, ErrAbandoned)
+		return fmt.Errorf("%s: %w", contentOf(p.digest), ErrAbandoned)
 	}
 	if err := p.origins.lastError(); err != nil {
 		return err
 	}
-	return fmt.Errorf("%s: %w", p.digest, ErrNoProvider)
+	return fmt.Errorf("%s: %w", contentOf(p.digest), ErrNoProvider)
 }
 
 // endPull fails the readers of a pull, cancels its transfers, and closes its partial blob in
@@ -201,8 +206,8 @@ func (t *pulls) finish(p *pull) {
 		p.endTrace()
 		t.mu.Lock()
 		t.leave(p)
-		if t.closing[p.digest] == p {
-			delete(t.closing, p.digest)
+		if t.closing[p.id] == p {
+			delete(t.closing, p.id)
 		}
 		t.mu.Unlock()
 		p.state.closePieceStore()

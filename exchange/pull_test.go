@@ -50,7 +50,7 @@ func TestPullFromOrigin(t *testing.T) {
 				w.Size = int64(row.size)
 			}
 			n.mustPull(w, data)
-			testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(d); return ok })
+			testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(testRepository, d); return ok })
 			n.mustPull(w, data)
 			if o.sent.Load() != int64(row.size) {
 				t.Errorf("origin sent %s copies", copies(o, data))
@@ -67,7 +67,7 @@ func TestPullFromOrigin(t *testing.T) {
 func TestEmptyBlob(t *testing.T) {
 	n := startNode(t, nodeConfig{})
 	n.mustPull(want(digest.FromBytes(nil), 0), nil)
-	if size, ok := n.Stat(digest.FromBytes(nil)); !ok || size != 0 {
+	if size, ok := n.Stat(testRepository, digest.FromBytes(nil)); !ok || size != 0 {
 		t.Errorf("stat: %d, %v", size, ok)
 	}
 }
@@ -147,7 +147,7 @@ func TestReadRanges(t *testing.T) {
 		}
 	}
 	t.Run("cold", check)
-	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(d); return ok })
+	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(testRepository, d); return ok })
 	t.Run("warm", check)
 }
 
@@ -254,7 +254,7 @@ func TestCorruptOrigin(t *testing.T) {
 				t.Errorf("all %d bytes were delivered", len(got))
 			}
 			testkit.Eventually(t, "the pull to be given up", func() bool { return len(n.Status().Pulls) == 0 })
-			if _, ok := n.Stat(d); ok {
+			if _, ok := n.Stat(testRepository, d); ok {
 				t.Error("a wrong blob is stored")
 			}
 			o.mu.Lock()
@@ -390,7 +390,7 @@ func TestNoRoomOnDiskAndInMemory(t *testing.T) {
 	if _, err := n.pull(want(d, int64(len(data)))); !errors.Is(err, store.ErrNoSpace) {
 		t.Errorf("got %v", err)
 	}
-	if got, ok := n.Stat(d); ok {
+	if got, ok := n.Stat(testRepository, d); ok {
 		t.Errorf("a blob of %d bytes is stored", got)
 	}
 }
@@ -497,7 +497,7 @@ func TestReadThroughHTTPServer(t *testing.T) {
 		if err != nil || !bytes.Equal(got, data) {
 			t.Errorf("%d bytes, %v", len(got), err)
 		}
-		testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(d); return ok })
+		testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(testRepository, d); return ok })
 	}
 }
 
@@ -525,7 +525,7 @@ func TestReadersCloseTheirFiles(t *testing.T) {
 		return len(fds)
 	}
 	n.mustPull(want(d, -1), data)
-	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(d); return ok })
+	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(testRepository, d); return ok })
 	before := count()
 	for range 100 {
 		h, err := n.Open(context.Background(), want(d, -1))

@@ -93,11 +93,11 @@ func TestPartsCostOnlyTheirPieces(t *testing.T) {
 			t.Fatalf("after %v: the origin sent %d bytes, the pieces have %d", parts[:i+1], o.sent.Load(), want)
 		}
 	}
-	if _, ok := n.Stat(d); ok {
+	if _, ok := n.Stat(testRepository, d); ok {
 		t.Error("some parts count as the whole blob")
 	}
 	n.mustPull(want(d, size), data)
-	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(d); return ok })
+	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(testRepository, d); return ok })
 	if again := covered(size, parts...) + 51; o.sent.Load() != size+again || n.Status().OriginBytes["unverified"] != again {
 		t.Errorf("the origin sent %s copies: %v", copies(o, data), n.Status().OriginBytes)
 	}
@@ -130,7 +130,7 @@ func TestRestFollowsPart(t *testing.T) {
 	o := newOrigin(data)
 	n := startNode(t, nodeConfig{zone: "a", origin: o})
 	n.pullPart(t, data, d, 9<<20, 100, false)
-	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(d); return ok })
+	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(testRepository, d); return ok })
 	if o.sent.Load() != int64(len(data)) {
 		t.Errorf("the origin sent %s copies", copies(o, data))
 	}
@@ -215,5 +215,5 @@ func TestPartsThatCoverTheBlobAskSeeds(t *testing.T) {
 		}
 		defer h.Close()
 	}
-	testkit.Eventually(t, "the blob at the seed", func() bool { _, ok := seed.Stat(d); return ok })
+	testkit.Eventually(t, "the blob at the seed", func() bool { _, ok := seed.Stat(testRepository, d); return ok })
 }

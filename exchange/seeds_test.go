@@ -100,7 +100,7 @@ func TestSeedCopiesWhatAHostHasUsed(t *testing.T) {
 			if info, _ := seed.st.Stat(storeName(w)); info.Complete != (row.want == nil) {
 				t.Errorf("the seed has %+v", info)
 			}
-			if _, public := seed.Stat(d); public && row.login != "" {
+			if _, public := seed.Stat(testRepository, d); public && row.login != "" {
 				t.Error("the private blob has become public")
 			}
 		})

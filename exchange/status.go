@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/meshd-project/meshd/exchange/store"
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
 // Status is what the exchange has done since its start and is doing now.
@@ -96,7 +96,7 @@ func (x *Exchange) Status() Status {
 	st.BytesIn.Origin += passedOn
 	st.PrefetchedBytes, st.PrefetchedUnusedBytes = x.prefetches.counts()
 	for _, p := range x.pulls.list() {
-		st.Pulls = append(st.Pulls, p.status())
+		st.Pulls = append(st.Pulls, x.statusOf(p))
 	}
 	slices.SortFunc(st.Pulls, func(a, b Pull) int { return a.Started.Compare(b.Started) })
 	slices.SortFunc(st.Quarantined, func(a, b Quarantined) int { return strings.Compare(string(a.Peer), string(b.Peer)) })
@@ -110,14 +110,20 @@ func (x *Exchange) Pull(name digest.Digest) (Pull, bool) {
 	if p == nil {
 		return Pull{}, false
 	}
-	return p.status(), true
+	return x.statusOf(p), true
+}
+
+// statusOf describes a pull. It counts as public already if it is wanted without credentials.
+func (x *Exchange) statusOf(p *pull) Pull {
+	status := p.status()
+	status.Private = !x.visibility.isPublic(p.digest) && x.visibility.needsCredentials(blobAt{p.digest, status.Origin})
+	return status
 }
 
 func (p *pull) status() Pull {
 	readers, class := p.users.status()
-	content, private := store.Content(p.digest)
 	status := Pull{
-		Digest: content, Private: private, Readers: readers,
+		Digest: contentOf(p.digest), Readers: readers,
 		Class: "background", Started: p.started, BytesIn: p.bytesIn.sources(),
 		Name: p.digest, Origin: p.origins.responsible(),
 	}

@@ -6,10 +6,11 @@ import (
 	"fmt"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/semaphore"
+
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
-	"golang.org/x/sync/semaphore"
 )
 
 // storage keeps the pieces of pulls: in the store, or in a window if the disk refuses them. It
@@ -126,6 +127,9 @@ func (p *pull) beginPartial(st *store.Store, size int64, sparse bool) error {
 	if err != nil {
 		return err
 	}
+	if p.public.Load() {
+		st.MarkPublic(p.digest)
+	}
 	partial.Postpone(p.users.onlyCached) // the client's own writes go first
 	f, err := partial.NewReader()
 	if err != nil {
@@ -150,6 +154,9 @@ func (s *storage) useStored(p *pull) bool {
 		return false
 	}
 	size := blob.Size()
+	if p.public.Load() {
+		s.store.MarkPublic(p.digest)
+	}
 	p.state.useStored(blob)
 	s.pulls.finish(p)
 	s.post(swarm.Held{Digest: p.digest, Size: size, Have: swarm.FullBitmap(swarm.LayoutOf(size).Pieces())})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
@@ -28,7 +29,7 @@ func (x *Exchange) isThrottled(registry string) bool {
 // recently rate limited this node. For a private blob, it waits until that blob is held up
 // (limitedseed.go).
 func (x *Exchange) tellThrottled(ctx context.Context, to peer.ID, ask swarm.AskSeed) {
-	watched := isPrivate(ask.Digest) && x.watchedAsks.TryAcquire(1)
+	watched := ask.Private && x.watchedAsks.TryAcquire(1)
 	switch {
 	case watched:
 		x.workers.start(func() {

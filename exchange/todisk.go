@@ -35,7 +35,7 @@ func (x *Exchange) fetchToDisk(ctx context.Context, w demand, progress func(byte
 	}
 	if h.pull == nil {
 		progress(h.size)
-		return nil
+		return x.checkPublic(ctx, w.Request, h)
 	}
 	defer x.bookFetch(DeliveryOf(ctx), h.pull, time.Now())
 	err = h.awaitStored(ctx, progress)
@@ -46,7 +46,7 @@ func (x *Exchange) fetchToDisk(ctx context.Context, w demand, progress func(byte
 	if err != nil {
 		return fmt.Errorf("fetch %s: %w", w.Digest, err)
 	}
-	return nil
+	return x.checkPublic(ctx, w.Request, h)
 }
 
 // holdKey is the key of a *store.Hold in a context.
@@ -68,8 +68,7 @@ func (x *Exchange) Reserve(ctx context.Context, wants []fetch.Request) error {
 	missing := make(map[digest.Digest]int64)
 	for _, w := range wants {
 		x.wanted(ctx, w)
-		if public, _ := x.store.Stat(w.Digest); !public.Complete {
-			info, _ := x.store.Stat(storeName(w))
+		if info, _ := x.store.Stat(storeName(w)); !info.Complete {
 			missing[storeName(w)] = max(min(w.Size, swarm.MaxBlobSize)-info.Room, 0)
 		}
 	}
@@ -84,14 +83,11 @@ func (x *Exchange) Reserve(ctx context.Context, wants []fetch.Request) error {
 }
 
 // wanted tells the store that somebody has asked for a blob, and adds the blob to the Hold of ctx, if
-// there is one. A public copy may serve in place of a private blob, so both names count.
+// there is one.
 func (x *Exchange) wanted(ctx context.Context, w fetch.Request) {
-	hold, _ := ctx.Value(holdKey{}).(*store.Hold)
-	for _, d := range []digest.Digest{w.Digest, storeName(w)} {
-		x.store.Want(d)
-		if hold != nil {
-			hold.Add(d)
-		}
+	x.store.Want(storeName(w))
+	if hold, ok := ctx.Value(holdKey{}).(*store.Hold); ok {
+		hold.Add(storeName(w))
 	}
 }
 

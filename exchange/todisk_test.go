@@ -23,7 +23,7 @@ func TestFetch(t *testing.T) {
 			}
 			last = b
 		})
-		if _, ok := n.Stat(d); err != nil || !ok || last != int64(len(data)) {
+		if _, ok := n.Stat(testRepository, d); err != nil || !ok || last != int64(len(data)) {
 			t.Fatalf("%v, on disk %v, %d bytes reported", err, ok, last)
 		}
 	}
@@ -66,7 +66,7 @@ func TestFetchCancelled(t *testing.T) {
 			close(gate)
 		}
 		testkit.Eventually(t, "end of the fetch", func() bool { return len(n.Status().Pulls) == 0 && o.open.Load() == 0 })
-		if _, ok := n.Stat(d); ok != reads {
+		if _, ok := n.Stat(testRepository, d); ok != reads {
 			t.Errorf("with a reader: %v; complete: %v", reads, ok)
 		}
 		cancel()
@@ -90,7 +90,7 @@ func TestFetchPrivateFromPeers(t *testing.T) {
 	if err := nodes[1].Fetch(t.Context(), w, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, public := nodes[1].Stat(d); public {
+	if _, public := nodes[1].Stat(testRepository, d); public {
 		t.Error("the blob is public there")
 	}
 	if o.sent.Load() != int64(len(data)) {

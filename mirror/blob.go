@@ -33,7 +33,7 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 			return err
 		}
 		m.noteAccepted(rq)
-		size, ok := m.content.Stat(rq.digest)
+		size, ok := m.content.Stat(rq.Ref, rq.digest)
 		if !ok {
 			size = g.Size() // as the registry told it
 		}
@@ -117,7 +117,7 @@ func (d *delivery) answer(size int64) send.Answer {
 
 // HasPublicCopy implements [names.BlobReader].
 func (d *delivery) HasPublicCopy() bool {
-	_, ok := d.m.content.Stat(d.rq.digest)
+	_, ok := d.m.content.Stat(d.rq.Ref, d.rq.digest)
 	return ok
 }
 

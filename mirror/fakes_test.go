@@ -77,7 +77,7 @@ func (f *fakeBlobs) Open(ctx context.Context, want fetch.Request) (send.Content,
 	f.wants = append(f.wants, want)
 	b, ok := f.blobs[want.Digest]
 	switch {
-	case !ok, want.Registry == "": // the blobs have no public copies besides
+	case !ok, !want.From.Has(fetch.Origin) && !want.IsPrivate(): // the blobs have no public copies besides
 		return nil, fmt.Errorf("open %s: %w", want.Digest, oci.ErrNotFound)
 	case b.openErr != nil:
 		return nil, b.openErr
@@ -108,7 +108,7 @@ func (f *fakeBlobs) Expects(_ context.Context, w fetch.Request) bool {
 	return b != nil && time.Now().Before(b.expected)
 }
 
-func (f *fakeBlobs) Stat(d digest.Digest) (int64, bool) {
+func (f *fakeBlobs) Stat(_ oci.Ref, d digest.Digest) (int64, bool) {
 	b, ok := f.blobs[d]
 	if !ok || !b.onDisk {
 		return 0, false
@@ -224,14 +224,22 @@ type fakeDocs struct {
 
 func newFakeDocs() *fakeDocs { return &fakeDocs{docs: map[digest.Digest]document{}} }
 
-func (f *fakeDocs) Get(d digest.Digest) (string, []byte, bool) {
+func (f *fakeDocs) Get(ref oci.Ref, d digest.Digest, private bool) (string, []byte, bool) {
+	if stored, ok := f.private.Load(ref.Registry + d.String()); ok && private {
+		doc, _ := stored.(document)
+		return doc.mediaType, doc.data, true
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	doc, ok := f.docs[d]
 	return doc.mediaType, doc.data, ok
 }
 
-func (f *fakeDocs) Put(d digest.Digest, mediaType string, data []byte) error {
+func (f *fakeDocs) Put(ref oci.Ref, d digest.Digest, mediaType string, data []byte, private bool) error {
+	if private {
+		f.private.Store(ref.Registry+d.String(), document{mediaType: mediaType, data: data})
+		return nil
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.puts++
@@ -242,18 +250,7 @@ func (f *fakeDocs) Put(d digest.Digest, mediaType string, data []byte) error {
 	return nil
 }
 
-func (f *fakeDocs) PutPrivate(ref oci.Ref, d digest.Digest, mediaType string, data []byte) error {
-	f.private.Store(ref.Registry+d.String(), document{mediaType: mediaType, data: data})
-	return nil
-}
-
-func (*fakeDocs) UsePrivate(oci.Ref, digest.Digest) {}
-
-func (f *fakeDocs) GetPrivate(ref oci.Ref, d digest.Digest) (string, []byte, bool) {
-	stored, _ := f.private.Load(ref.Registry + d.String())
-	doc, ok := stored.(document)
-	return doc.mediaType, doc.data, ok
-}
+func (*fakeDocs) Use(oci.Ref, digest.Digest) {}
 
 // registries are all registries. They note the requests of the real registry client.
 type registries struct {

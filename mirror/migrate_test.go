@@ -9,6 +9,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/mirror/grants"
 	"github.com/meshd-project/meshd/mirror/grants/grantstest"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -20,10 +21,9 @@ type diskInventory struct {
 	w *world
 }
 
-func (i diskInventory) IsHere(d digest.Digest) bool {
-	_, _, public := i.w.docs.Get(d)
-	_, _, private := i.w.docs.GetPrivate(appRef, d)
-	return public || private
+func (i diskInventory) IsHere(c fetch.Copy) bool {
+	_, _, ok := i.w.docs.Get(appRef, c.Name, c.Private)
+	return ok
 }
 
 // upgrade restarts a node whose records were saved by a release with several versions for each tag.
@@ -50,7 +50,7 @@ func TestMigrationGivesCachedPlatformsTheirRecords(t *testing.T) {
 				platform := w.addImage(repo, "", 1000)
 				index := addIndex(repo, "latest", platform)
 				w.resolves(login, "latest")
-				if err := w.docs.Put(platform.manifest, v1.MediaTypeImageManifest, platform.data); err != nil {
+				if err := w.docs.Put(appRef, platform.manifest, v1.MediaTypeImageManifest, platform.data, false); err != nil {
 					t.Fatal(err)
 				}
 				w.origin.down = errNoRoute

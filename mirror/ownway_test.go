@@ -11,6 +11,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -70,11 +71,11 @@ type partialMesh struct {
 	missing, remembered, current digest.Digest
 }
 
-func (partialMesh) PrivateName(_ oci.Ref, d digest.Digest) digest.Digest { return d }
-func (m partialMesh) IsHere(d digest.Digest) bool                        { return d != m.missing }
+func (partialMesh) Name(_ oci.Ref, d digest.Digest) digest.Digest { return d }
+func (m partialMesh) IsHere(c fetch.Copy) bool                    { return c.Name != m.missing }
 
-func (m partialMesh) Count(_ context.Context, blobs [][]digest.Digest) int {
-	return len(slices.DeleteFunc(slices.Clone(blobs), func(b []digest.Digest) bool { return b[0] == m.missing }))
+func (m partialMesh) Count(_ context.Context, blobs []fetch.Copy) int {
+	return len(slices.DeleteFunc(slices.Clone(blobs), func(c fetch.Copy) bool { return c.Name == m.missing }))
 }
 
 func (m partialMesh) Ask(_ context.Context, q names.Question) []names.Report {
@@ -113,7 +114,7 @@ func TestClientWithProxyGetsOnlyWhatTheMeshCanDeliver(t *testing.T) {
 						return nil, r.Context().Err()
 					}),
 				})
-				if err := w.docs.Put(img.manifest, "", img.data); err != nil {
+				if err := w.docs.Put(appRef, img.manifest, "", img.data, false); err != nil {
 					t.Fatal(err)
 				}
 				w.names.Join(names.Mesh{Disk: w.docs, Content: mesh, Witnesses: mesh, Inventory: mesh})

@@ -27,7 +27,7 @@ import (
 type fakePeers struct {
 	client  *origin.Client
 	alone   bool // there are no other nodes
-	private bool // the manifests in held have private names
+	private bool // the manifests in held are private
 
 	mu      sync.Mutex
 	held    map[digest.Digest][]byte // manifests that some node has
@@ -54,7 +54,7 @@ func (p *fakePeers) Manifest(ctx context.Context, w fetch.Request) ([]byte, erro
 		return nil, ctx.Err()
 	case ok && (!p.private || w.IsPrivate()):
 		return data, nil
-	case w.Registry == "":
+	case !w.From.Has(fetch.Origin):
 		return nil, oci.ErrNotFound
 	}
 	resp, err := p.client.Do(ctx, origin.Request{Ref: w.Ref, Method: http.MethodGet, Path: "manifests/" + w.Digest.String(), Authorization: w.Authorization})
@@ -71,7 +71,7 @@ type toldTag struct {
 	At     time.Time
 }
 
-func (*fakePeers) Publish(context.Context, oci.Ref, digest.Digest) error { return nil }
+func (*fakePeers) CheckPublic(context.Context, oci.Ref, digest.Digest) error { return nil }
 
 func (p *fakePeers) Ask(_ context.Context, q names.Question) []names.Report {
 	p.mu.Lock()

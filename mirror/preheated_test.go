@@ -19,10 +19,10 @@ func TestPreheatConfirmsPrivateBlobsForAnOutage(t *testing.T) {
 	blob := oci.Parts(doc.Data)[0].Digest
 	for _, confirmed := range []bool{false, true} {
 		check := w.Names().NewDrill(c)
-		found := check.Blob(t.Context(), blob, "private")
+		found, _ := check.Blob(t.Context(), blob)
 		check.Close()
-		if (len(found) == 2) != confirmed || (len(check.Unconfirmed) == 0) != confirmed {
-			t.Errorf("confirmed %t: names %v, unconfirmed %v", confirmed, found, check.Unconfirmed)
+		if found.Private != confirmed || (len(check.Unconfirmed) == 0) != confirmed {
+			t.Errorf("confirmed %t: copy %v, unconfirmed %v", confirmed, found, check.Unconfirmed)
 		}
 		w.Names().ConfirmFetched(t.Context(), c, blob)
 	}

@@ -140,7 +140,7 @@ func TestIndexDoesNotCoverItsPlatform(t *testing.T) {
 		repo := w.origin.repo("h.example", "team/app")
 		platform := w.addImage(repo, "", 1000)
 		index := addIndex(repo, "latest", platform)
-		if err := w.docs.Put(platform.manifest, v1.MediaTypeImageManifest, platform.data); err != nil {
+		if err := w.docs.Put(appRef, platform.manifest, v1.MediaTypeImageManifest, platform.data, false); err != nil {
 			t.Fatal(err)
 		}
 		for _, down := range []error{errNoRoute, nil} {

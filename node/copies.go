@@ -53,10 +53,7 @@ type copier struct {
 
 // copyBlob brings a blob onto this seed's disk.
 func (c copier) copyBlob(ctx context.Context, from peer.ID, b copies.Blob) error {
-	name := b.Digest
-	if b.Private && !store.IsFile(name) {
-		name, _ = store.Scoped(b.Registry, b.Digest) // without a name, Copy refuses the blob
-	}
+	name := backend.Name(b.Ref, b.Digest) // without a name, Copy refuses the blob
 	// A copied manifest counts as pulled and not as a copy, because layers that were pulled are of
 	// no use without it.
 	if !b.Manifest || b.Size > backend.MaxManifest {
@@ -77,7 +74,7 @@ func (c copier) noteManifest(b copies.Blob, name digest.Digest) error {
 		return err
 	}
 	defer stored.Close()
-	if b.Registry != "" && !b.Private {
+	if !b.Private {
 		c.names.Label(b.Ref, b.Digest)
 	}
 	if stored.Size() > backend.MaxManifest {
@@ -87,11 +84,11 @@ func (c copier) noteManifest(b copies.Blob, name digest.Digest) error {
 	if err != nil || !json.Valid(data) {
 		return err
 	}
-	if b.Registry == "" || c.names.Listed(b.Ref) {
+	if c.names.Listed(b.Ref) {
 		c.attestations.Copied(b, data)
 	}
 	if b.Private || stored.MediaType() != "" {
 		return nil
 	}
-	return c.store.Put(b.Digest, oci.MediaTypeOf("", data), data)
+	return c.store.Put(name, oci.MediaTypeOf("", data), data)
 }

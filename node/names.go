@@ -2,9 +2,12 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -31,7 +34,7 @@ func openNameService(cfg *Config, id *identity, f *front, up *upstream, m *mesh,
 		Members: m.gossip.Count,
 	}, tags.Libp2p{Host: m.host, Addrs: trusted.addrs})
 	s.file = openTagsFile(s.path, id.derivedKey(forTags), f.mirror)
-	s.finder = fleet.Finder{Host: m.host, Likely: m.likelyHolders, Providers: m.dht.Find}
+	s.finder = m.finder()
 	return s
 }
 
@@ -41,6 +44,20 @@ const (
 	maxAskedAll   = 32
 	maxAskedSeeds = 8
 )
+
+func (m *mesh) finder() fleet.Finder {
+	return fleet.Finder{Host: m.host, Likely: m.likelyHolders, Providers: m.dht.Find}
+}
+
+// publicCopyTimeout is how long a client waits to hear whether a peer has a public copy.
+const publicCopyTimeout = 5 * time.Second
+
+// hasPublicCopy implements exchange.Config.PublicAtPeers.
+func (m *mesh) hasPublicCopy(ctx context.Context, name digest.Digest) bool {
+	ctx, cancel := context.WithTimeout(ctx, publicCopyTimeout)
+	defer cancel()
+	return m.finder().Count(ctx, []fetch.Copy{{Name: name}}) > 0
+}
 
 // likelyHolders implements fleet.Finder.Likely. It returns all members of a small mesh, or else
 // the nearest seeds.
@@ -76,8 +93,8 @@ func (s *nameService) keepFile(ctx context.Context) error {
 func (s *nameService) announceManifests(ctx context.Context) error {
 	for ok := true; ok; ok = sleep.For(ctx, saveTagsInterval) {
 		for _, rec := range s.resolver.Witnessed() {
-			if _, ok := s.content.Stat(rec.Digest); ok {
-				s.content.Provide(rec.Digest)
+			if _, ok := s.content.Stat(rec.Name.Ref, rec.Digest); ok {
+				s.content.Provide(backend.Name(rec.Name.Ref, rec.Digest))
 			}
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/blobid"
 )
 
 const (
@@ -17,8 +19,9 @@ const (
 // Announce tells the zone, and through its relays the other zones, that this node holds a blob, or
 // if holding is false, that it is importing the blob into the zone. It returns at once. The
 // announcement is sent within about a second, unless enough other members have made the same one
-// by then.
+// by then. Other nodes see only the id of the blob.
 func (g *Gossip) Announce(d digest.Digest, holding bool) {
+	d = blobid.Of(d)
 	if !sendable(d) {
 		return
 	}

@@ -200,12 +200,6 @@ func TestGossipAcrossZones(t *testing.T) {
 				t.Errorf("node %d: holders %v", i, got)
 			}
 		}
-		for i, n := range nodes {
-			inZone, anywhere := n.HasWhole(blob)
-			if known := len(n.Holders(blob)) > 0; anywhere != known || inZone != (known && i < perZone) {
-				t.Errorf("node %d: whole in its zone %t, anywhere %t", i, inZone, anywhere)
-			}
-		}
 		if got := holder.Holders(blob); got != nil {
 			t.Errorf("the holder finds itself: %v", got)
 		}

@@ -5,6 +5,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/blobid"
 )
 
 // Count returns the number of known members in all zones, including this node.
@@ -30,26 +32,10 @@ func (g *Gossip) Relay() bool {
 func (g *Gossip) Holders(d digest.Digest) []peer.ID {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.holdings.holders(d, time.Now(), func(id peer.ID) (near, known bool) {
+	return g.holdings.holders(blobid.Of(d), time.Now(), func(id peer.ID) (near, known bool) {
 		m := g.table.members[id]
 		return m != nil && m.Zone == g.cfg.Zone, m != nil && !m.isReported()
 	})
-}
-
-// HasWhole reports whether a member has announced lately that it holds all of d: one of this zone,
-// and one of any zone.
-func (g *Gossip) HasWhole(d digest.Digest) (inZone, anywhere bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	isUp := func(id peer.ID) bool {
-		m := g.table.members[id]
-		return m != nil && !m.isReported()
-	}
-	isNear := func(id peer.ID) bool { return isUp(id) && g.inZone(id) }
-	now := time.Now()
-	inZone = g.holdings.countHolders(d, now, holdingTTL, isNear) > 0
-	anywhere = g.holdings.countHolders(d, now, holdingTTL, isUp) > 0
-	return inZone, anywhere
 }
 
 // InZone reports whether a peer is a known member of this node's zone.
@@ -71,7 +57,7 @@ func (g *Gossip) inZone(id peer.ID) bool {
 func (g *Gossip) ZoneRank(d digest.Digest) (before, of int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.zoneRank(d)
+	return g.zoneRank(blobid.Of(d))
 }
 
 // zoneRank does the work of ZoneRank. mu is held.

@@ -114,6 +114,7 @@ func (m *liarMesh) join(t *testing.T, specs []harness.NodeSpec, kinds ...string)
 	t.Helper()
 	for i, s := range specs {
 		args := []string{"--mesh-key", filepath.Join(m.Dir, "mesh.key"), "--addr", m.Net.Host(m.next), "--zone", s.Zone, "--blobs", m.blobs, "--lies", strings.Join(kinds, ",")}
+		args = append(args, "--registry", harness.RegistryHost)
 		if s.Seed {
 			args = append(args, "--seed")
 		}

@@ -29,36 +29,54 @@ import (
 
 var errNowhere = errors.New("no node has it")
 
-func privateName(d digest.Digest) digest.Digest { return digest.FromString("private " + d.String()) }
-
-func (d *disk) read(name digest.Digest) ([]byte, bool) {
-	stored, _ := d.blobs.Load(name)
-	data, ok := stored.([]byte)
-	return data, ok
+func nameOf(ref oci.Ref, d digest.Digest) digest.Digest {
+	return digest.FromString(ref.Encoded().Registry + " " + d.String())
 }
 
-func (c *inMemory) read(name digest.Digest) ([]byte, bool) {
+// storedBlob is a copy on a disk.
+type storedBlob struct {
+	data   []byte
+	public bool
+}
+
+func (d *disk) stored(name digest.Digest) (storedBlob, bool) {
+	value, _ := d.blobs.Load(name)
+	b, ok := value.(storedBlob)
+	return b, ok
+}
+
+func (d *disk) read(c fetch.Copy) ([]byte, bool) {
+	b, ok := d.stored(c.Name)
+	return b.data, ok && (b.public || c.Private)
+}
+
+// write stores a blob. A copy that was public stays so.
+func (d *disk) write(name digest.Digest, b storedBlob) {
+	old, _ := d.stored(name)
+	b.public = b.public || old.public
+	d.blobs.Store(name, b)
+}
+
+// stored returns a blob of any running node. It is public if one of them says so.
+func (c *inMemory) stored(name digest.Digest) (found storedBlob, ok bool) {
 	for p := range c.processes {
-		if data, ok := p.read(name); ok {
-			return data, true
+		if b, here := p.stored(name); here && !found.public {
+			found, ok = b, true
 		}
 	}
-	return nil, false
+	return found, ok
 }
 
-// find gets what a want names. fromOrigin reads it from the registry.
+// find gets what a want names. fromOrigin reads it from the registry, which also confirms that a
+// private copy is public.
 func (p *process) find(w fetch.Request, fromOrigin func() (*http.Response, error)) ([]byte, error) {
-	candidates := []digest.Digest{w.Digest}
-	if _, here := p.read(w.Digest); !here && w.IsPrivate() {
-		if candidates[0] = privateName(w.Digest); w.PublicName != "" {
-			candidates = append(candidates, w.Digest)
-		}
+	name := nameOf(w.Ref, w.Digest)
+	if data, ok := p.read(fetch.Copy{Name: name, Private: w.IsPrivate()}); ok {
+		return data, nil
 	}
-	for _, name := range candidates {
-		if data, ok := p.cluster.read(name); ok {
-			p.blobs.Store(name, data)
-			return data, nil
-		}
+	if b, ok := p.cluster.stored(name); ok && (b.public || w.IsPrivate()) {
+		p.write(name, b)
+		return b.data, nil
 	}
 	if !w.From.Has(fetch.Origin) {
 		return nil, errNowhere
@@ -69,7 +87,7 @@ func (p *process) find(w fetch.Request, fromOrigin func() (*http.Response, error
 	}
 	defer resp.Body.Close()
 	data, err := io.ReadAll(resp.Body)
-	p.blobs.Store(candidates[0], data)
+	p.write(name, storedBlob{data, w.Authorization == ""})
 	return data, err
 }
 
@@ -81,25 +99,17 @@ func (p *process) findPart(ctx context.Context, w fetch.Request, kind string) ([
 
 // names.Disk and names.Content:
 
-func (p *process) Get(d digest.Digest) (string, []byte, bool) {
-	data, ok := p.read(d)
+func (p *process) Get(ref oci.Ref, d digest.Digest, private bool) (string, []byte, bool) {
+	data, ok := p.read(fetch.Copy{Name: nameOf(ref, d), Private: private})
 	return "", data, ok
 }
 
-func (p *process) Put(d digest.Digest, _ string, data []byte) error {
-	p.blobs.Store(d, data)
+func (p *process) Put(ref oci.Ref, d digest.Digest, _ string, data []byte, private bool) error {
+	p.write(nameOf(ref, d), storedBlob{data, !private})
 	return nil
 }
 
-func (p *process) GetPrivate(_ oci.Ref, d digest.Digest) (string, []byte, bool) {
-	return p.Get(privateName(d))
-}
-
-func (*process) UsePrivate(oci.Ref, digest.Digest) {}
-
-func (p *process) PutPrivate(_ oci.Ref, d digest.Digest, _ string, data []byte) error {
-	return p.Put(privateName(d), "", data)
-}
+func (*process) Use(oci.Ref, digest.Digest) {}
 
 func (p *process) AnyConnected(context.Context) bool {
 	return len(slices.Collect(p.cluster.processes)) > 1
@@ -107,42 +117,43 @@ func (p *process) AnyConnected(context.Context) bool {
 
 func (p *process) Manifest(ctx context.Context, w fetch.Request) ([]byte, error) {
 	data, err := p.findPart(ctx, w, "manifests/")
-	if err == nil && !w.IsPrivate() {
+	if _, public := p.Stat(w.Ref, w.Digest); err == nil && public {
 		p.cluster.offer(w.Ref, data)
 	}
 	return data, err
 }
 
-func (p *process) Publish(ctx context.Context, ref oci.Ref, d digest.Digest) (err error) {
-	if _, ok := p.read(privateName(d)); ok {
-		if _, err = p.findPart(ctx, fetch.Request{Ref: ref, Digest: d, From: fetch.Mesh}, "blobs/"); err == nil {
-			p.blobs.Delete(privateName(d))
-		}
+func (p *process) CheckPublic(ctx context.Context, ref oci.Ref, d digest.Digest) error {
+	b, ok := p.stored(nameOf(ref, d))
+	if !ok || b.public {
+		return nil
 	}
+	_, err := p.client.HeadBlob(ctx, origin.BlobRequest{Ref: ref, Digest: d, Final429: true})
+	p.write(nameOf(ref, d), storedBlob{b.data, err == nil})
 	return err
 }
 
 // names.Inventory:
 
-func (*process) PrivateName(_ oci.Ref, d digest.Digest) digest.Digest { return privateName(d) }
+func (*process) Name(ref oci.Ref, d digest.Digest) digest.Digest { return nameOf(ref, d) }
 
-func (p *process) IsHere(name digest.Digest) bool {
-	_, ok := p.read(name)
+func (p *process) IsHere(c fetch.Copy) bool {
+	_, ok := p.read(c)
 	return ok
 }
 
-func (p *process) Count(_ context.Context, blobs [][]digest.Digest) (found int) {
-	for _, names := range blobs {
-		if slices.ContainsFunc(names, p.cluster.has) {
+func (p *process) Count(_ context.Context, blobs []fetch.Copy) (found int) {
+	for _, c := range blobs {
+		if p.cluster.has(c) {
 			found++
 		}
 	}
 	return found
 }
 
-func (c *inMemory) has(name digest.Digest) bool {
-	_, ok := c.read(name)
-	return ok
+func (c *inMemory) has(wanted fetch.Copy) bool {
+	b, ok := c.stored(wanted.Name)
+	return ok && (b.public || wanted.Private)
 }
 
 // copies.Attestations:
@@ -183,8 +194,8 @@ func (p *process) Open(ctx context.Context, w fetch.Request) (send.Content, erro
 	return blob(data), err
 }
 
-func (p *process) Stat(d digest.Digest) (int64, bool) {
-	data, ok := p.read(d)
+func (p *process) Stat(ref oci.Ref, d digest.Digest) (int64, bool) {
+	data, ok := p.read(fetch.Copy{Name: nameOf(ref, d)})
 	return int64(len(data)), ok
 }
 
@@ -196,12 +207,7 @@ func (*process) IsQueued(context.Context, oci.Ref) bool          { return false 
 func (*process) Expects(context.Context, fetch.Request) bool     { return false }
 func (*process) Joined() bool                                    { return true }
 
-func (*process) HubName(f hub.File, private bool) digest.Digest {
-	if private {
-		return privateName(digest.FromString(f.Git))
-	}
-	return digest.FromString(f.Git)
-}
+func (*process) HubDigest(f hub.File) digest.Digest { return digest.FromString(f.Git) }
 
 func (p *process) HubFile(f hub.File, a hub.Access) (gateway.File, error) {
 	return hubFile{p, f, a}, nil
@@ -217,10 +223,7 @@ func (f hubFile) Info() gateway.Info     { return gateway.Info{Tag: f.Git, Size:
 func (hubFile) Waiting() gateway.Waiting { return gateway.Waiting{} }
 
 func (f hubFile) Open(ctx context.Context, _, _ int64) (send.Content, error) {
-	w := fetch.Request{Ref: oci.ModelRef(model), Digest: f.at.HubName(f.File, false), From: fetch.Mesh}
-	if f.OrPublic {
-		w.PublicName = w.Digest
-	}
+	w := fetch.Request{Ref: oci.ModelRef(model), Digest: f.at.HubDigest(f.File), From: fetch.Mesh}
 	if f.Private {
 		w.Authorization, w.Private = f.Authorization, f.FromPeers
 	}
@@ -307,10 +310,9 @@ func (c *inMemory) fetch(node int, i oci.Image, pin bool) error {
 	}
 	made := names.Pin{Image: i, Private: !r.Public(ctx, i, auth, parts.Digest, parts.Layers[0].Digest)}
 	for _, d := range parts.Documents {
-		if made.Manifests = append(made.Manifests, d.Digest); !made.Private {
-			p.blobs.Store(d.Digest, d.Data)
-		} else if pin {
-			p.blobs.Store(privateName(d.Digest), d.Data)
+		made.Manifests = append(made.Manifests, d.Digest)
+		if pin || !made.Private {
+			p.write(nameOf(i.Ref, d.Digest), storedBlob{d.Data, !made.Private})
 		}
 	}
 	if pin {
@@ -344,7 +346,8 @@ func (c *inMemory) doctor(node int, i oci.Image, password string) (ok bool, unti
 	defer outageCheck.Close()
 	parts, err := contentsOf(i, outageCheck.Manifest)
 	for _, l := range parts.Layers {
-		if !slices.ContainsFunc(outageCheck.Blob(context.Background(), l.Digest, privateName(l.Digest)), c.has) {
+		wanted, allowed := outageCheck.Blob(context.Background(), l.Digest)
+		if !allowed || !c.has(wanted) {
 			return false, until
 		}
 	}

@@ -40,7 +40,7 @@ func (l *liar) listen(s network.Stream) {
 		if err != nil {
 			return
 		}
-		m, err := wire.DecodeMessage(frame)
+		m, err := wire.DecodeMessage(frame, l.nameOf)
 		if err != nil {
 			return
 		}
@@ -86,7 +86,7 @@ func (l *liar) allOf(d digest.Digest, reply bool) swarm.Message {
 	if l.lie([]string{absurdLengths}) != "" && l.turn.Load()%3 == 0 {
 		size = swarm.MaxBlobSize
 	}
-	h := swarm.Hello{Digest: d, Size: size, Reply: reply}
+	h := swarm.Hello{Digest: d, Size: size, Reply: reply, Public: true}
 	if size >= 0 {
 		h.Have = swarm.FullBitmap(swarm.LayoutOf(size).Pieces())
 	}

@@ -58,6 +58,7 @@ func (l *dataListener) Accept() (net.Conn, error) {
 // servePiece answers a request for a piece with the next kind of lie.
 func (l *liar) servePiece(w http.ResponseWriter, r *http.Request) {
 	d, i, err := wire.ParsePiecePath(r.URL.Path)
+	d = l.nameOf(d)
 	size := l.size(d)
 	if err != nil || size < 0 {
 		w.WriteHeader(http.StatusNotFound)

@@ -29,6 +29,8 @@ import (
 	"github.com/meshd-project/meshd/dht"
 	"github.com/meshd-project/meshd/dht/gossip"
 	"github.com/meshd-project/meshd/e2e/member"
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/blobid"
 )
 
 // Ports on which the liar listens. The nodes of the tests use the same ones.
@@ -40,6 +42,7 @@ const (
 // liar is the state of the program.
 type liar struct {
 	addr, zone, blobs string
+	registry          string // of the blobs
 	seed              bool
 	lies              []string
 	key               crypto.PrivKey
@@ -71,6 +74,7 @@ func run() error {
 	flag.StringVar(&l.addr, "addr", "127.0.0.1", "")
 	flag.StringVar(&l.zone, "zone", "default", "")
 	flag.StringVar(&l.blobs, "blobs", "", "")
+	flag.StringVar(&l.registry, "registry", "", "")
 	flag.StringVar(&lies, "lies", "", "")
 	flag.BoolVar(&l.seed, "seed", false, "")
 	flag.Parse()
@@ -159,7 +163,7 @@ func (l *liar) connect(ctx context.Context, to peer.AddrInfo) error {
 	}
 }
 
-// digests returns the digests of the blobs whose correct content the liar has.
+// digests returns the names of the blobs whose correct content the liar has.
 func (l *liar) digests() []digest.Digest {
 	entries, err := os.ReadDir(l.blobs)
 	if err != nil {
@@ -167,19 +171,32 @@ func (l *liar) digests() []digest.Digest {
 	}
 	var out []digest.Digest
 	for _, e := range entries {
-		if d := digest.NewDigestFromEncoded(digest.SHA256, e.Name()); d.Validate() == nil {
+		if d, err := store.Scoped(l.registry, digest.NewDigestFromEncoded(digest.SHA256, e.Name())); err == nil {
 			out = append(out, d)
 		}
 	}
 	return out
 }
 
-func (l *liar) path(d digest.Digest) string { return filepath.Join(l.blobs, d.Encoded()) }
+// nameOf implements wire.Names.
+func (l *liar) nameOf(id digest.Digest) digest.Digest {
+	for _, name := range l.digests() {
+		if blobid.Of(name) == id {
+			return name
+		}
+	}
+	return ""
+}
+
+func (l *liar) path(name digest.Digest) string {
+	d, _ := store.Content(name)
+	return filepath.Join(l.blobs, strings.TrimPrefix(d.String(), "sha256:"))
+}
 
 // size returns the true size of a blob, or -1 if the liar does not have its content.
 func (l *liar) size(d digest.Digest) int64 {
 	info, err := os.Stat(l.path(d))
-	if err != nil {
+	if err != nil || info.IsDir() {
 		return -1
 	}
 	return info.Size()

@@ -14,11 +14,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
-	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/wire"
 )
 
 var log = logging.Logger("meshd/exchange")
@@ -38,6 +39,8 @@ type Config struct {
 	Post func(swarm.Event)
 	// Receive takes the messages of a peer in order, one at a time. It may wait.
 	Receive func(ctx context.Context, from peer.ID, m swarm.Message)
+	// Names finds the names of the blobs that messages are about. It must not wait.
+	Names wire.Names
 	// Go runs a function in a goroutine, or returns false if the node is stopping.
 	Go func(func()) bool
 	// Unanswered is called for a peer that has sent no message for answerTime after it was sent

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
-	"github.com/opencontainers/go-digest"
 )
 
 const (
@@ -25,7 +26,7 @@ type Handler func(*Request)
 // Request is a member's request for a piece.
 type Request struct {
 	Peer   peer.ID
-	Digest digest.Digest
+	Digest digest.Digest // the blob's id
 	Piece  swarm.PieceIndex
 	// InBlocks is true if the requester lacks the blocks from FirstBlock on, and takes them as they
 	// come.

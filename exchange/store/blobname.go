@@ -59,6 +59,14 @@ func Scoped(registry string, d digest.Digest) (digest.Digest, error) {
 	return digest.Digest(scopedPrefix + hex.EncodeToString(scope[:scopeSize]) + d.Encoded()), nil
 }
 
+// Name returns the name of a blob or a file of a registry. d may be a name that File has made.
+func Name(registry string, d digest.Digest) (digest.Digest, error) {
+	if IsFile(d) {
+		return d, nil
+	}
+	return Scoped(registry, d)
+}
+
 // Sibling returns the name of the blob d in the registry of another name. It returns "" if Scoped
 // has not made that name, or would refuse d.
 func Sibling(name, d digest.Digest) digest.Digest {

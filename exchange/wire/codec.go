@@ -1,12 +1,16 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"regexp"
+
+	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/blobid"
 	"github.com/meshd-project/meshd/internal/codec"
-	"github.com/opencontainers/go-digest"
 )
 
 // appendFrame appends what was written to dst as a frame.
@@ -48,8 +52,30 @@ func origin(c *codec.Codec, o *swarm.OriginRef) {
 	}
 }
 
-func blob(c *codec.Codec, d *digest.Digest) {
-	c.Digest(d, digest.SHA256, digest.SHA384, digest.SHA512)
+// Names returns the name of the blob with an id (blobid.Of), or "" if this node does not know it. A
+// nil Names knows no name.
+type Names func(id digest.Digest) digest.Digest
+
+// blob codes a blob by its id. It reads the id as the blob's name, if that is known.
+func (known Names) blob(c *codec.Codec, d *digest.Digest) {
+	id := blobid.Of(*d)
+	c.Digest(&id, digest.SHA256)
+	*d = id
+	if known != nil && c.Err() == nil {
+		*d = cmp.Or(known(id), id)
+	}
+}
+
+const maxBlobName = 256 // bytes
+
+var blobNameForm = regexp.MustCompile(`^sha(256|512):[0-9a-f]{64,}$`)
+
+// blobName codes a blob by its name, for a seed that is to read it.
+func blobName(c *codec.Codec, name *digest.Digest) {
+	codec.Text(c, name, maxBlobName)
+	if !blobNameForm.MatchString(string(*name)) {
+		c.Fail("blob name %q", *name)
+	}
 }
 
 func units(c *codec.Codec, v *[]swarm.Units) {

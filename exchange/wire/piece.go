@@ -10,8 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/blobid"
 )
 
 // Headers of the data port.
@@ -137,18 +139,21 @@ func ParseBusy(h http.Header) (wait time.Duration, load uint8) {
 	return wait, load
 }
 
+// HeaderProof is the header in which a request for a piece has the blobid.Proof of its sender.
+const HeaderProof = "Meshd-Proof"
+
 // PiecePath returns the path in the URL under which a node's data port serves a piece.
 func PiecePath(d digest.Digest, piece swarm.PieceIndex) string {
-	return piecePrefix + string(d) + "/" + strconv.FormatUint(uint64(piece), 10)
+	return piecePrefix + string(blobid.Of(d)) + "/" + strconv.FormatUint(uint64(piece), 10)
 }
 
-// ParsePiecePath is the inverse of PiecePath and accepts only what that returns. Errors wrap
-// ErrMalformed.
+// ParsePiecePath returns the id of a blob and the piece. It accepts only what PiecePath returns.
+// Errors wrap ErrMalformed.
 func ParsePiecePath(path string) (digest.Digest, swarm.PieceIndex, error) {
 	rest, ok := strings.CutPrefix(path, piecePrefix)
 	name, index, found := strings.Cut(rest, "/")
 	d := digest.Digest(name)
-	if !ok || !found || len(name) > 256 {
+	if !ok || !found || !strings.HasPrefix(name, "sha256:") {
 		return "", 0, fmt.Errorf("%w: path", ErrMalformed)
 	}
 	if err := d.Validate(); err != nil {

@@ -13,20 +13,19 @@ import (
 // Request says what content is wanted, how much of it, and from which sources.
 type Request struct {
 	Kind Kind
-	// Ref is the repository. For a file, it names the node that knows the URL.
+	// Ref is the repository, whose registry is a part of the name in the mesh. For a file, it names
+	// the node that knows the URL.
 	oci.Ref
 	// Digest is that of the content. For a file, it may be a name that store.File has made.
 	Digest digest.Digest
 	// Size is in bytes, or -1. A manifest may lie, so it is a hint until the digest is verified.
 	Size int64
 
-	// Authorization is the client's own header, which makes the content private. It goes to the
-	// origin only, and stays in memory until the fetch ends.
+	// Authorization is the client's own header. It goes to the origin only, and stays in memory until
+	// the fetch ends.
 	Authorization string
-	// Private makes the content private also without an Authorization.
+	// Private lets the request have a private copy also without an Authorization.
 	Private bool
-	// PublicName is set if peers may have private content only as a public copy with this name.
-	PublicName digest.Digest
 
 	// Ranges are the bytes that will be read, in that order. nil means all. They need a Size.
 	Ranges []byterange.Span
@@ -39,16 +38,14 @@ type Request struct {
 	OriginDown bool
 }
 
-// IsPrivate reports whether the content goes by a name that holds for its registry only. A complete
-// public copy on this node serves in its place.
+// IsPrivate reports whether the request may have content that the origin gives only for credentials.
+// Other requests get only public content.
 func (q Request) IsPrivate() bool { return q.Private || q.Authorization != "" }
 
-// PublicCopy returns the request for the copy at peers that PublicName names.
-func (q Request) PublicCopy() Request {
-	return Request{
-		Kind: q.Kind, Digest: q.PublicName, Size: q.Size, Position: q.Position,
-		Ranges: q.Ranges, Extent: q.Extent, From: q.From & (Peers | Seeds), OriginDown: q.OriginDown,
-	}
+// Copy is a blob that is looked for in the mesh.
+type Copy struct {
+	Name    digest.Digest // in the store
+	Private bool          // a copy counts even if it is not known to be public
 }
 
 // First returns the range that is read first. Its Len is -1 if all bytes are read.

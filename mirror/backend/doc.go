@@ -6,7 +6,6 @@
 //	manifest.go   manifests for the resolver: on this disk, and through the exchange
 //	inventory.go  which blobs the mesh has, for the resolver
 //	pins.go       the pins of the store, as the resolver takes them
-//	publish.go    gives a private blob its public name
 //	preheat.go    images and models for package preheat
 //	origin.go     Origin: the registries and file servers, for the exchange
 package backend

@@ -6,30 +6,38 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 )
+
+// Name returns the name in the store of a manifest, a blob or a model's file. It returns "" for an
+// invalid digest, which the store refuses.
+func Name(ref oci.Ref, d digest.Digest) digest.Digest {
+	name, _ := store.Name(ref.Encoded().Registry, d)
+	return name
+}
 
 // Inventory tells which blobs the mesh has. It implements names.Inventory.
 type Inventory struct {
 	Mesh *Mesh
 	// AtPeers is Count for the other nodes.
-	AtPeers func(ctx context.Context, blobs [][]digest.Digest) int
+	AtPeers func(ctx context.Context, blobs []fetch.Copy) int
 }
 
-// PrivateName implements names.Inventory.
-func (Inventory) PrivateName(ref oci.Ref, d digest.Digest) digest.Digest {
-	name, err := PrivateName(ref, d)
-	if err != nil {
-		return d // such a blob has no private copies
-	}
-	return name
-}
+// Name implements names.Inventory.
+func (Inventory) Name(ref oci.Ref, d digest.Digest) digest.Digest { return Name(ref, d) }
 
 // IsHere implements names.Inventory.
-func (i Inventory) IsHere(name digest.Digest) bool { return i.Mesh.has(name) }
+func (i Inventory) IsHere(c fetch.Copy) bool { return i.Mesh.has(c) }
 
 // Count implements names.Inventory.
-func (i Inventory) Count(ctx context.Context, blobs [][]digest.Digest) int {
-	elsewhere := slices.DeleteFunc(slices.Clone(blobs), func(names []digest.Digest) bool { return slices.ContainsFunc(names, i.IsHere) })
+func (i Inventory) Count(ctx context.Context, blobs []fetch.Copy) int {
+	elsewhere := slices.DeleteFunc(slices.Clone(blobs), i.IsHere)
 	return len(blobs) - len(elsewhere) + i.AtPeers(ctx, elsewhere)
+}
+
+func (b *Mesh) has(c fetch.Copy) bool {
+	info, _ := b.Store.Stat(c.Name)
+	return info.Complete && (info.Public || c.Private)
 }

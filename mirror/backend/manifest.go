@@ -22,40 +22,22 @@ import (
 // MaxManifest is the maximum size of an image's manifest in bytes.
 const MaxManifest = 4 << 20
 
-// PrivateName returns the name in the store of a private blob or manifest.
-func PrivateName(ref oci.Ref, d digest.Digest) (digest.Digest, error) {
-	return store.Scoped(ref.Encoded().Registry, d)
-}
-
 // Get implements names.Disk. The exchange does not see manifests that are read from this disk, so
 // Get and Put themselves offer them to the seeds.
-func (b *Mesh) Get(d digest.Digest) (mediaType string, data []byte, ok bool) {
-	if _, scoped := store.Content(d); scoped {
+func (b *Mesh) Get(ref oci.Ref, d digest.Digest, private bool) (mediaType string, data []byte, ok bool) {
+	name, err := store.Scoped(ref.Encoded().Registry, d)
+	if err != nil || !b.has(fetch.Copy{Name: name, Private: private}) {
 		return "", nil, false
 	}
-	mediaType, data, ok = b.readManifest(d)
-	if ok {
-		b.Offer(exchange.Used{Digest: d, Size: int64(len(data)), Manifest: true})
+	mediaType, data, ok = b.readManifest(name)
+	if ok && !private {
+		b.offerManifest(ref, d, data, false)
 	}
 	return mediaType, data, ok
 }
 
-// GetPrivate implements names.Disk.
-func (b *Mesh) GetPrivate(ref oci.Ref, d digest.Digest) (mediaType string, data []byte, ok bool) {
-	name, err := PrivateName(ref, d)
-	if err != nil {
-		return "", nil, false
-	}
-	return b.readManifest(name)
-}
-
-// UsePrivate implements names.Disk.
-func (b *Mesh) UsePrivate(ref oci.Ref, d digest.Digest) {
-	name, err := PrivateName(ref, d)
-	if err == nil {
-		b.Store.Use(name)
-	}
-}
+// Use implements names.Disk.
+func (b *Mesh) Use(ref oci.Ref, d digest.Digest) { b.Store.Use(Name(ref, d)) }
 
 // readManifest reads the manifest with a name in the store.
 func (b *Mesh) readManifest(d digest.Digest) (mediaType string, data []byte, ok bool) {
@@ -76,23 +58,39 @@ func (b *Mesh) readManifest(d digest.Digest) (mediaType string, data []byte, ok 
 }
 
 // Put implements names.Disk.
-func (b *Mesh) Put(d digest.Digest, mediaType string, data []byte) error {
-	err := b.Store.Put(d, mediaType, data)
-	if err == nil {
-		b.Offer(exchange.Used{Digest: d, Size: int64(len(data)), Manifest: true})
+func (b *Mesh) Put(ref oci.Ref, d digest.Digest, mediaType string, data []byte, private bool) error {
+	name := Name(ref, d)
+	if err := b.putManifest(name, mediaType, data, private); err != nil {
+		return err
+	}
+	if private {
+		b.Provide(name)
+	}
+	b.offerManifest(ref, d, data, private)
+	return nil
+}
+
+func (b *Mesh) putManifest(name digest.Digest, mediaType string, data []byte, private bool) error {
+	err := b.Store.Put(name, mediaType, data)
+	if !private && (err == nil || errors.Is(err, store.ErrInUse)) { // it may be arriving from a peer
+		b.Store.MarkPublic(name)
 	}
 	return err
 }
 
-// PutPrivate implements names.Disk.
-func (b *Mesh) PutPrivate(ref oci.Ref, d digest.Digest, mediaType string, data []byte) error {
-	name, err := PrivateName(ref, d)
-	if err == nil {
-		err = b.Store.Put(name, mediaType, data)
+func (b *Mesh) offerManifest(ref oci.Ref, d digest.Digest, data []byte, private bool) {
+	b.Offer(exchange.Used{Digest: d, Size: int64(len(data)), Origin: wire.OriginOf(ref), Private: private, Manifest: true})
+}
+
+// CheckPublic implements names.Content.
+func (b *Mesh) CheckPublic(ctx context.Context, ref oci.Ref, d digest.Digest) error {
+	name := Name(ref, d)
+	if info, _ := b.Store.Stat(name); !info.Complete || info.Public {
+		return nil
 	}
+	_, err := b.Origin.client.HeadBlob(ctx, origin.BlobRequest{Ref: ref, Digest: d, Final429: true})
 	if err == nil {
-		b.Provide(name)
-		b.Offer(exchange.Used{Digest: d, Size: int64(len(data)), Origin: wire.OriginOf(ref), Private: true, Manifest: true})
+		b.Store.MarkPublic(name)
 	}
 	return err
 }
@@ -104,11 +102,9 @@ func (b *Mesh) AnyConnected(ctx context.Context) bool {
 
 // Manifest implements names.Content.
 func (b *Mesh) Manifest(ctx context.Context, q fetch.Request) ([]byte, error) {
-	if q.PublicName == "" { // the store can take note of the media type only when it has the whole manifest
-		err := b.Fetch(ctx, q, nil)
-		if err != nil && !errors.Is(err, store.ErrNoSpace) {
-			return nil, err
-		}
+	// The store can take note of the media type only when it has the whole manifest.
+	if err := b.Fetch(ctx, q, nil); err != nil && !errors.Is(err, store.ErrNoSpace) {
+		return nil, err
 	}
 	manifest, err := b.Open(ctx, q)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -27,7 +26,6 @@ type Origin struct {
 	defaultRegistry string // peers may ask this node to read from it, although it is not configured
 	files           *files.Files
 	noteRead        NoteRead
-	published       sync.Map // the open private copy, by digest, of each blob that Mesh.Publish is working on
 }
 
 // NoteRead is called when a request to a listed registry has got its response header, or has
@@ -43,9 +41,6 @@ func NewOrigin(c *origin.Client, defaultRegistry string, f *files.Files, noteRea
 func (o *Origin) Blob(ctx context.Context, q exchange.OriginRequest) (exchange.OriginBody, error) {
 	if files.IsRegistry(q.Ref.Registry) {
 		return o.files.Blob(ctx, q.Ref, q.Digest, q.Off, q.N)
-	}
-	if body, ok := o.privateCopy(q); ok {
-		return body, nil
 	}
 	if q.Kind == fetch.Manifest {
 		data, err := fetchManifest(ctx, o.client, wire.RefOf(q.Ref), q.Digest, q.Authorization)
@@ -80,6 +75,14 @@ func (o *Origin) HeadBlob(ctx context.Context, ref swarm.OriginRef, authorizatio
 	}
 	_, err := o.client.HeadBlob(ctx, origin.BlobRequest{Ref: wire.RefOf(ref), Digest: d, Authorization: authorization})
 	return err
+}
+
+// CheckPublic is exchange.Config.CheckPublic.
+func (o *Origin) CheckPublic(ctx context.Context, ref swarm.OriginRef, d digest.Digest) error {
+	if files.IsRegistry(ref.Registry) {
+		return o.files.CheckPublic(ctx, ref, d)
+	}
+	return o.HeadBlob(ctx, ref, "", d)
 }
 
 // Listed implements exchange.Origin.

@@ -41,10 +41,7 @@ func (s Pins) decode(stored store.Pin) (p names.Pin, ok bool) {
 		return p, false
 	}
 	p.Manifests = s.manifestsOf(stored)
-	p.Private = slices.ContainsFunc(stored.Blobs, func(name digest.Digest) bool {
-		_, private := store.Content(name)
-		return private
-	})
+	p.Private = IsPrivatePin(s.Store, stored)
 	if json.Unmarshal(stored.Note, &p.PinNote) != nil || p.Pinned.Digest.Validate() != nil {
 		// Earlier releases wrote no note. If they stored the manifest, it is the first blob.
 		p.Pinned = names.Target{}
@@ -53,6 +50,20 @@ func (s Pins) decode(stored store.Pin) (p names.Pin, ok bool) {
 		}
 	}
 	return p, true
+}
+
+// IsPrivatePin reports whether a pin holds a blob that is not known to be public, or holds nothing yet.
+func IsPrivatePin(st *store.Store, p store.Pin) bool {
+	private := true
+	for _, name := range p.Blobs {
+		switch info, _ := st.Stat(name); {
+		case info.Public:
+			private = false
+		case info.Complete:
+			return true
+		}
+	}
+	return private
 }
 
 // manifestsOf returns the manifests of a pin that are here. A pin lists them before its blobs.
@@ -93,26 +104,15 @@ func (b *Mesh) Pin(p *store.Pin, ref oci.Ref, c preheat.Contents, note names.Pin
 	if p.Blobs, err = StoreNames(ref, c); err != nil {
 		return fmt.Errorf("%w: %w", store.ErrInvalid, err)
 	}
-	for i, name := range p.Blobs { // the exchange fetches no private copy of a public blob that is here
-		public, _ := store.Content(name)
-		if _, here := b.Stat(public); here && !b.has(name) && i >= len(c.Documents) {
-			p.Blobs[i] = public
-		}
-	}
 	p.Note, _ = json.Marshal(note) // strings and times always marshal
 	for i, d := range c.Documents {
-		if err := b.Store.Put(p.Blobs[i], d.MediaType, d.Data); err != nil {
+		if err := b.putManifest(p.Blobs[i], d.MediaType, d.Data, c.Private); err != nil {
 			log.Warnw("manifest not stored", "blob", d.Digest, "err", err) // the pin lists it as missing
 			continue
 		}
 		b.Provide(p.Blobs[i])
 	}
 	return b.Store.Pin(*p)
-}
-
-func (b *Mesh) has(name digest.Digest) bool {
-	info, err := b.Store.Stat(name)
-	return err == nil && info.Complete
 }
 
 // StoreNames returns the names in the store of an image's manifests, and then those of its blobs.
@@ -124,10 +124,9 @@ func StoreNames(ref oci.Ref, c preheat.Contents) (all []digest.Digest, err error
 		all = append(all, l.Digest)
 	}
 	for i := range all {
-		if c.Private && (!ref.Model || i < len(c.Documents)) { // the list of a model has the names of its files
-			if all[i], err = PrivateName(ref, all[i]); err != nil {
-				return nil, err
-			}
+		all[i], err = store.Name(ref.Encoded().Registry, all[i])
+		if err != nil {
+			return nil, err
 		}
 	}
 	return all, nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/opencontainers/go-digest"
 
@@ -108,7 +107,7 @@ type preheatBlobs struct {
 // model from the hub, because other nodes do not know the paths of its files.
 func (b preheatBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(int64)) error {
 	if !w.Ref.Model {
-		err := b.fetchLayer(ctx, preheatWant(w), progress)
+		err := b.Exchange.Fetch(ctx, preheatWant(w), progress)
 		if err == nil {
 			b.names.ConfirmFetched(ctx, names.Caller{Ref: w.Ref, Auth: w.Authorization}, w.Digest)
 		}
@@ -119,22 +118,11 @@ func (b preheatBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(i
 	case err == nil:
 		err = b.Origin.files.FetchHub(ctx, layer, progress)
 	case w.Private:
-		err = b.Origin.files.FetchPrivateHub(ctx, w.Digest, w.Size, progress)
+		err = b.Exchange.Fetch(ctx, fetch.Request{Kind: fetch.File, Ref: w.Ref, Digest: w.Digest, Size: w.Size, Private: true, From: fetch.Peers}, progress)
 	default:
 		return fmt.Errorf("%w: %w", preheat.ErrUnknown, err)
 	}
 	return preheatError(err)
-}
-
-// fetchLayer brings a blob of an image onto the disk. A node without credentials depends on the node
-// that runs the job, which may have a base layer only under its public name.
-func (b preheatBlobs) fetchLayer(ctx context.Context, q fetch.Request, progress func(int64)) error {
-	err := b.Exchange.Fetch(ctx, q, progress)
-	if q.From.Has(fetch.Origin) || !errors.Is(err, exchange.ErrNoProvider) {
-		return err
-	}
-	q.PublicName = q.Digest
-	return b.Exchange.Fetch(ctx, q.PublicCopy(), progress)
 }
 
 func preheatWant(w preheat.Want) fetch.Request {
@@ -146,11 +134,9 @@ func preheatWant(w preheat.Want) fetch.Request {
 }
 
 func (b preheatBlobs) Hold(ctx context.Context, r oci.Ref, manifests []digest.Digest) (context.Context, func()) {
-	held := slices.Clone(manifests)
+	var held []digest.Digest
 	for _, d := range manifests {
-		if private, err := PrivateName(r, d); err == nil {
-			held = append(held, private)
-		}
+		held = append(held, Name(r, d))
 	}
 	return b.Exchange.Hold(ctx, held...)
 }
@@ -164,18 +150,14 @@ func (b preheatBlobs) Reserve(ctx context.Context, wants []preheat.Want) error {
 }
 
 func (b preheatBlobs) Has(w preheat.Want) bool {
-	private, _ := PrivateName(w.Ref, w.Digest)
-	return b.has(w.Digest) || w.Private && b.has(private)
+	return b.has(fetch.Copy{Name: Name(w.Ref, w.Digest), Private: w.Private})
 }
 
-// Open takes a public copy of a private blob too, as the exchange does.
 func (b preheatBlobs) Open(w preheat.Want) (preheat.Blob, error) {
-	if name, err := store.Scoped(w.Ref.Registry, w.Digest); w.Private && err == nil {
-		if blob, err := b.Store.Get(name); err == nil {
-			return blob, nil
-		}
+	if !b.Has(w) {
+		return nil, fmt.Errorf("open %s: %w", w.Digest, store.ErrNotFound)
 	}
-	blob, err := b.Store.Get(w.Digest)
+	blob, err := b.Store.Get(Name(w.Ref, w.Digest))
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +165,8 @@ func (b preheatBlobs) Open(w preheat.Want) (preheat.Blob, error) {
 }
 
 func (b preheatBlobs) Keep(r oci.Ref, d preheat.Document) error {
-	if _, scoped := store.Content(d.Digest); scoped || store.IsFile(d.Digest) {
+	name, err := store.Scoped(r.Encoded().Registry, d.Digest)
+	if err != nil {
 		return preheat.ErrInvalid
 	}
 	if r.Model {
@@ -193,5 +176,5 @@ func (b preheatBlobs) Keep(r oci.Ref, d preheat.Document) error {
 	} else {
 		b.names.Label(r, d.Digest)
 	}
-	return b.Store.Put(d.Digest, d.MediaType, d.Data)
+	return b.putManifest(name, d.MediaType, d.Data, false)
 }

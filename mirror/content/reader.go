@@ -93,9 +93,9 @@ func NewReader() *Reader {
 func (r *Reader) Join(m Mesh, o Options) { r.joined.Store(&joined{m, o}) }
 
 // Stat returns the size of a public blob that is complete on this disk.
-func (r *Reader) Stat(d digest.Digest) (size int64, ok bool) {
+func (r *Reader) Stat(ref oci.Ref, d digest.Digest) (size int64, ok bool) {
 	if mesh := r.joined.Load().mesh; mesh != nil {
-		return mesh.Stat(d)
+		return mesh.Stat(ref, d)
 	}
 	return 0, false
 }

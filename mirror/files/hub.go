@@ -16,17 +16,11 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/seed/file"
 	"github.com/meshd-project/meshd/seed/route"
-)
-
-const (
-	// privateHub stands for oci.EncodedModelHub in messages about files that the hub gives only to some clients.
-	privateHub = "private." + oci.EncodedModelHub
 )
 
 // Hub says how to reach the hub for models and datasets.
@@ -84,18 +78,18 @@ func (f *Files) HubFile(h hub.File, a hub.Access) (gateway.File, error) {
 		src.at = at.URL
 	}
 	v := &fileVersion{
-		files: f, info: file.Info{Version: src.version}, etag: h.SHA256, name: f.HubName(h, private),
-		access: a, publicName: f.HubName(h, false),
+		files: f, info: file.Info{Version: src.version}, etag: h.SHA256, access: a,
 		origin: swarm.OriginRef{Registry: oci.EncodedModelHub, Repository: f.originRef().Repository},
+	}
+	v.name, err = store.Name(oci.EncodedModelHub, f.HubDigest(h))
+	if err != nil {
+		return nil, clientError(err)
 	}
 	if h.SHA256 == "" {
 		v.etag = h.Git
 		src.git = gitName{h.Git, h.Proven}
 	} else {
 		v.digest = digest.NewDigestFromEncoded(digest.SHA256, h.SHA256)
-		if private {
-			v.origin.Registry = privateHub
-		}
 	}
 	v.source = src
 	if err := f.checkConflict(v.name); err != nil {
@@ -122,7 +116,7 @@ func (s *spareRequest) isNeeded() bool {
 
 // offer lets a seed copy a file of the hub. Seeds read only large public files themselves.
 func (v *fileVersion) offer() {
-	if !v.source.hub || v.files.mesh.Used == nil || v.access.OrPublic {
+	if !v.source.hub || v.files.mesh.Used == nil {
 		return
 	}
 	content, _ := store.Content(v.name)
@@ -131,21 +125,15 @@ func (v *fileVersion) offer() {
 	v.files.mesh.Used(exchange.Used{Digest: content, Size: v.info.Size, Origin: at, Private: v.access.Private})
 }
 
-// HubName implements hub.Files. A public file is shared with all other blobs of the same content. A
-// private one has a name of its own, as private blobs of a registry do. Small files, which have no SHA-256,
-// go by their names in git.
-func (f *Files) HubName(h hub.File, private bool) digest.Digest {
-	if h.Size == 0 {
+// HubDigest implements hub.Files. Small files, which have no SHA-256, go by their names in git.
+func (f *Files) HubDigest(h hub.File) digest.Digest {
+	switch {
+	case h.Size == 0:
 		return digest.FromBytes(nil)
+	case h.SHA256 == "": // the text is a part of the format on disk, also for private files
+		return store.File(fmt.Appendf(nil, "hub pack 1, private: false\n%s %d\n", h.Git, h.Size))
 	}
-	if h.SHA256 == "" {
-		return store.File(fmt.Appendf(nil, "hub pack 1, private: %v\n%s %d\n", private, h.Git, h.Size))
-	}
-	name := digest.NewDigestFromEncoded(digest.SHA256, h.SHA256)
-	if private {
-		name, _ = store.Scoped(privateHub, name) // cannot fail: it is a sha256
-	}
-	return name
+	return digest.NewDigestFromEncoded(digest.SHA256, h.SHA256)
 }
 
 // FetchHub fetches files that HubFile has returned onto the disk, while no client waits for them.
@@ -173,12 +161,4 @@ func (f *Files) fetchHubFile(ctx context.Context, v *fileVersion, progress func(
 	f.retain(v.name, v.source)
 	defer f.release(v.name)
 	return f.mesh.Exchange.Fetch(ctx, v.request(), progress)
-}
-
-// FetchPrivateHub does the same for a private file that another node reads from the hub. name is the one
-// that HubName returned there.
-func (f *Files) FetchPrivateHub(ctx context.Context, name digest.Digest, size int64, progress func(int64)) error {
-	content, scoped := store.Content(name)
-	w := fetch.Request{Kind: fetch.File, Ref: oci.Ref{Registry: privateHub}, Digest: content, Size: size, Private: scoped, From: fetch.Peers}
-	return f.mesh.Exchange.Fetch(ctx, w, progress)
 }

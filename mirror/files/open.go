@@ -28,10 +28,8 @@ func (v *fileVersion) request() fetch.Request {
 	if v.name == "" || q.Size == 0 || q.Size > swarm.MaxBlobSize {
 		return q
 	}
-	q.Digest, q.Private = store.Content(v.name)
-	if v.access.Private && v.access.OrPublic {
-		q.PublicName = v.publicName
-	}
+	q.Digest, _ = store.Content(v.name)
+	q.Private = v.access.Private || v.source.isPrivate()
 	q.From |= fetch.Mesh
 	if !v.files.isShared(v.name, v.source) || v.source.spare.isNeeded() { // seeds have no token
 		q.From &^= fetch.Seeds

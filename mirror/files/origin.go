@@ -62,19 +62,34 @@ func (f *Files) Listed(registry string) bool {
 // Blob reads a file from its origin. It implements exchange.Origin's Blob for registries that
 // IsRegistry accepts. content is the file's name, or its digest.
 func (f *Files) Blob(ctx context.Context, o swarm.OriginRef, content digest.Digest, off, n int64) (exchange.OriginBody, error) {
-	name := content
-	if o.Registry != Registry && o.Registry != oci.EncodedModelHub {
-		scoped, err := store.Scoped(o.Registry, content)
-		if err != nil {
-			return exchange.OriginBody{}, fmt.Errorf("%w: %w", errUnknownFile, err)
-		}
-		name = scoped
+	name, err := store.Name(o.Registry, content)
+	if err != nil {
+		return exchange.OriginBody{}, fmt.Errorf("%w: %w", errUnknownFile, err)
 	}
 	src, err := f.findSource(ctx, o, name)
 	if err != nil {
 		return exchange.OriginBody{}, err
 	}
 	return src.read(ctx, name, off, n)
+}
+
+// CheckPublic returns nil if the hub gives a large file to a request without a token: a public model may
+// name the digest of a private file. It does nothing for other files, whose names say who may have
+// them, and whose URLs may be good for one request.
+func (f *Files) CheckPublic(ctx context.Context, o swarm.OriginRef, content digest.Digest) error {
+	if o.Registry != oci.EncodedModelHub || store.IsFile(content) {
+		return nil
+	}
+	name, _ := store.Scoped(o.Registry, content)
+	src, known := f.sources.Peek(name)
+	if !known || src.isPrivate() {
+		return errUnknownFile
+	}
+	body, err := src.send(ctx, 0, 1)
+	if err != nil {
+		return err
+	}
+	return body.Close()
 }
 
 // OriginErrorKind classifies an error of Blob for the exchange, which decides by the kind what to

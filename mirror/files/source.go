@@ -31,6 +31,9 @@ type source struct {
 	begun    *atomic.Bool  // the hub has sent a part of the file, or no client waits for it
 }
 
+// isPrivate reports whether the server may refuse the file to other callers.
+func (s source) isPrivate() bool { return s.request.Private() || s.personal }
+
 // read reads n bytes of the file for the mesh, starting at off. A negative n means to the end.
 func (s source) read(ctx context.Context, name digest.Digest, off, n int64) (exchange.OriginBody, error) {
 	whole := off == 0 && (n < 0 || n == s.version.Size)
@@ -61,7 +64,7 @@ func (s source) read(ctx context.Context, name digest.Digest, off, n int64) (exc
 	if s.begun != nil {
 		s.begun.Store(true)
 	}
-	out := exchange.OriginBody{ReadCloser: body, Size: body.Size, Offset: body.Offset, Ranged: body.Ranged}
+	out := exchange.OriginBody{ReadCloser: body, Size: body.Size, Offset: body.Offset, Ranged: body.Ranged, Private: s.isPrivate()}
 	if whole {
 		out.ReadCloser = s.checkGit(body)
 	}
@@ -157,10 +160,9 @@ func (f *Files) Names() map[digest.Digest]string {
 // files of the hub are read by the nodes that want them.
 func (f *Files) isShared(name digest.Digest, src source) bool {
 	if src.hub {
-		_, private := store.Content(name)
-		return !private && !store.IsFile(name)
+		return !src.isPrivate() && !store.IsFile(name)
 	}
-	return !src.request.Private() && !src.personal && f.cfg.Allow.Allow(src.request.URL)
+	return !src.isPrivate() && f.cfg.Allow.Allow(src.request.URL)
 }
 
 // findSource returns the source of a file. If this node does not know it, it asks the node that o
@@ -169,7 +171,7 @@ func (f *Files) findSource(ctx context.Context, o swarm.OriginRef, name digest.D
 	if src, ok := f.sources.Get(name); ok {
 		return src, nil
 	}
-	if o.Registry == privateHub || !f.Listed(o.Registry) {
+	if !f.Listed(o.Registry) {
 		return source{}, errUnknownFile
 	}
 	id, err := sourceNode(o)

@@ -26,9 +26,7 @@ type fileVersion struct {
 	name   digest.Digest   // name in the mesh, "" if it is not shared
 	origin swarm.OriginRef // tells peers which node knows the source
 
-	// For files of the hub:
-	access     hub.Access
-	publicName digest.Digest
+	access hub.Access // for files of the hub
 }
 
 // setName sets the name and origin under which the mesh shares the version. given is the digest

@@ -144,7 +144,7 @@ type onePeer struct {
 func (onePeer) AnyConnected(context.Context) bool                         { return true }
 func (onePeer) Tell(names.Name)                                           {}
 func (onePeer) TellGrants(names.Name, names.Hash, bool)                   {}
-func (onePeer) Publish(context.Context, oci.Ref, digest.Digest) error     { return nil }
+func (onePeer) CheckPublic(context.Context, oci.Ref, digest.Digest) error { return nil }
 func (p onePeer) Manifest(context.Context, fetch.Request) ([]byte, error) { return p.manifest, nil }
 
 func (p onePeer) Ask(context.Context, names.Question) []names.Report {

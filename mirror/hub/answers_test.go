@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -193,7 +194,7 @@ func TestMovedBranchIsSaved(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, data, _ := s.docs.Get(tag.Digest)
+		_, data, _ := s.docs.Get(oci.Ref{}, tag.Digest, false)
 		if saved, _, err := parseManifest(data); err != nil || saved.commit != commit {
 			t.Errorf("%s: the manifest is of %+v, want %s (%v)", text, saved, commit, err)
 		}

@@ -95,11 +95,11 @@ func (h *Hub) sendFile(w http.ResponseWriter, r *http.Request, rt route) error {
 	return err
 }
 
-// sendContent has the mesh deliver a file under the name that the client may use.
+// sendContent has the mesh deliver a file.
 func (h *Hub) sendContent(w http.ResponseWriter, r *http.Request, rt route, f found) error {
 	content, err := h.files.HubFile(f.locate(rt.repository, f.Commit), Access{
 		Authorization: authorization(r), Limited: h.names.Limited(names.TagName(rt.ref(), "")),
-		Private: f.Private, OrPublic: f.Stale, FromPeers: f.Vouched,
+		Private: f.Private, FromPeers: f.Vouched,
 	})
 	if err == nil {
 		err = h.gateway.ServeFile(w, r, content)

@@ -36,8 +36,8 @@ type Files interface {
 	Joined() bool
 	// HubFile returns a file of the hub.
 	HubFile(f File, a Access) (gateway.File, error)
-	// HubName returns the name in the mesh of what HubFile returns.
-	HubName(f File, private bool) digest.Digest
+	// HubDigest returns the digest by which the list of a commit names a file.
+	HubDigest(f File) digest.Digest
 }
 
 // Access says how the mesh gets a file that a client may read.
@@ -46,8 +46,7 @@ type Access struct {
 	// it only if the hub limits anonymous requests.
 	Authorization string
 	Limited       bool // the hub has just done so
-	Private       bool // the file goes by its private name
-	OrPublic      bool // peers may have it only under its public name
+	Private       bool // the hub does not give the file to everybody
 	FromPeers     bool // the hub is not to be asked
 }
 

@@ -52,8 +52,8 @@ func (d *direct) HubFile(f File, a Access) (gateway.File, error) {
 	return &directFile{d: d, file: f, authorization: authorization}, nil
 }
 
-func (d *direct) HubName(f File, private bool) digest.Digest {
-	return digest.FromString(fmt.Sprint(f.SHA256, f.Git, private))
+func (d *direct) HubDigest(f File) digest.Digest {
+	return digest.FromString(fmt.Sprint(f.SHA256, f.Git))
 }
 
 // directFile implements gateway.File and send.Content.
@@ -113,19 +113,19 @@ func (d *direct) get(path, authorization string) ([]byte, error) {
 // documents implements names.Disk for one goroutine at a time.
 type documents map[digest.Digest][]byte
 
-func (d documents) Get(name digest.Digest) (string, []byte, bool) {
+func (d documents) Get(_ oci.Ref, name digest.Digest, _ bool) (string, []byte, bool) {
 	data, ok := d[name]
 	return ManifestType, data, ok
 }
 
-func (d documents) Put(name digest.Digest, _ string, data []byte) error {
-	d[name] = data
+func (d documents) Put(_ oci.Ref, name digest.Digest, _ string, data []byte, private bool) error {
+	if !private {
+		d[name] = data
+	}
 	return nil
 }
 
-func (documents) PutPrivate(oci.Ref, digest.Digest, string, []byte) error  { return nil }
-func (documents) UsePrivate(oci.Ref, digest.Digest)                        {}
-func (documents) GetPrivate(oci.Ref, digest.Digest) (string, []byte, bool) { return "", nil, false }
+func (documents) Use(oci.Ref, digest.Digest) {}
 
 // newResolver returns a resolver with the mirror's defaults.
 func newResolver(t *testing.T, cfg mirror.Config, disk documents) *names.Resolver {

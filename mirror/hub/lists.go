@@ -5,8 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/opencontainers/go-digest"
-
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
 )
@@ -50,7 +48,7 @@ func (h *Hub) Files(ref oci.Ref, commit string) (files []names.ModelFile, comple
 	s := h.memory.snapshot(r, commit)
 	for _, e := range s.files {
 		f := e.locate(r, commit)
-		files = append(files, names.ModelFile{Path: e.path, Public: h.files.HubName(f, false), Private: h.files.HubName(f, true), Empty: e.size == 0})
+		files = append(files, names.ModelFile{Path: e.path, Digest: h.files.HubDigest(f), Empty: e.size == 0})
 	}
 	return files, s.complete
 }
@@ -58,11 +56,11 @@ func (h *Hub) Files(ref oci.Ref, commit string) (files []names.ModelFile, comple
 // List implements names.Hub. Layer then knows the layers of the result.
 func (h *Hub) List(ref oci.Ref, commit string, private bool) ([]byte, error) {
 	r := repositoryOf(ref)
-	s, name := h.memory.snapshot(r, commit), func(f File) digest.Digest { return h.files.HubName(f, private) }
+	s := h.memory.snapshot(r, commit)
 	for _, e := range s.files {
-		h.rememberLayer(r, commit, layer{name(e.locate(r, commit)), []entry{e}}, !private)
+		h.rememberLayer(r, commit, layer{h.files.HubDigest(e.locate(r, commit)), []entry{e}}, !private)
 	}
-	return s.manifest(r, name)
+	return s.manifest(r, h.files.HubDigest)
 }
 
 // AddList implements names.Hub.

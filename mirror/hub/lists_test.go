@@ -6,6 +6,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
 	"github.com/meshd-project/meshd/mirror/names"
 )
@@ -13,7 +14,9 @@ import (
 // busyDisk stores nothing, as the store does while the same blob is arriving from a peer.
 type busyDisk struct{ documents }
 
-func (busyDisk) Put(digest.Digest, string, []byte) error { return errors.New("blob is in use") }
+func (busyDisk) Put(oci.Ref, digest.Digest, string, []byte, bool) error {
+	return errors.New("blob is in use")
+}
 
 func TestListIsStoredOnceTheDiskTakesIt(t *testing.T) {
 	s := newModelSite(t, hubtest.Repository{})

@@ -163,6 +163,7 @@ func (r *Resolver) content(ctx context.Context, q Query, head Document) (Documen
 		}
 		// Leave out the size, because some registries send a wrong one in response to a HEAD.
 		want := fromAnywhere(c.Ref, head.Digest, -1)
+		want.Private = true // the registry has allowed this very digest
 		want.Authorization = c.Auth
 		if r.Limited(q.Name) {
 			want.Authorization = q.Auth

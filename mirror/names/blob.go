@@ -82,7 +82,7 @@ func (r *Resolver) askBlobOrStale(ctx context.Context, c Caller, d digest.Digest
 			g, ok = r.borrowBlob(ctx, c.Auth, n)
 		}
 		if !ok || g.holder == anonymous {
-			// The trusted node may have the blob only under its private name.
+			// The trusted node may have the blob only as a private one.
 			if other, err := r.vouchedBlob(ctx, c.Auth, n, cause); !ok || err == nil && other.vouched.private {
 				return other, err
 			}
@@ -175,15 +175,17 @@ func (r *Resolver) requestFor(ctx context.Context, ref oci.Ref, d digest.Digest,
 		return fromPeers(ref, d, g.size, g.vouched.private)
 	}
 	q := fromAnywhere(ref, d, g.sizeHint())
-	g.stale = g.stale || r.lastFailure(Caller{ref, g.holder}) != nil
+	g.stale = r.isStale(ref, g)
 	if g.holder == anonymous || r.isPublicBlob(ctx, BlobName(ref, d), g) {
 		return q
 	}
 	q.Authorization = g.holder
-	if g.stale {
-		q.PublicName = d
-	}
 	return q
+}
+
+// isStale reports whether a grant is used in an outage.
+func (r *Resolver) isStale(ref oci.Ref, g Grant) bool {
+	return g.stale || r.lastFailure(Caller{ref, g.holder}) != nil
 }
 
 // confirmBlob makes sure that the repository really has a private blob, and that the caller may read

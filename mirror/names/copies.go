@@ -26,7 +26,7 @@ func (r *Resolver) local(c Caller, d digest.Digest) (Document, bool) {
 			return doc, true
 		}
 	}
-	mediaType, data, ok := r.mesh().Disk.Get(d)
+	mediaType, data, ok := r.mesh().Disk.Get(c.Ref, d, false)
 	if !ok {
 		return Document{}, false
 	}
@@ -37,14 +37,14 @@ func (r *Resolver) local(c Caller, d digest.Digest) (Document, bool) {
 // prefers the disk, so that the manifest counts as used, and a damaged file is noticed.
 func (r *Resolver) privateCopy(n Name) (Document, bool) {
 	if r.isHeld(n) {
-		if mediaType, data, ok := r.mesh().Disk.GetPrivate(n.Ref, n.Digest); ok {
+		if mediaType, data, ok := r.mesh().Disk.Get(n.Ref, n.Digest, true); ok {
 			return verified(n.Digest, mediaType, data)
 		}
 	}
 	doc, ok := r.private.Get(n)
 	if ok {
 		// The disk may have room again. If not, the copy in memory serves.
-		_ = r.mesh().Disk.PutPrivate(n.Ref, doc.Digest, doc.MediaType, doc.Data)
+		_ = r.mesh().Disk.Put(n.Ref, doc.Digest, doc.MediaType, doc.Data, true)
 	}
 	return doc, ok
 }
@@ -57,19 +57,13 @@ func verified(d digest.Digest, mediaType string, data []byte) (Document, bool) {
 	return newDocument(d, mediaType, data), true
 }
 
-// keep stores a copy of a manifest, under its private name unless anybody may read it.
-// Otherwise a client could read it with another registry's grant for the same digest.
+// keep stores a copy of a manifest that the caller may read. An anonymous caller makes it public.
 func (r *Resolver) keep(c Caller, doc Document) {
-	doc.Warnings = nil
-	var err error
-	switch {
-	case oci.IsSchema1(doc.MediaType):
+	if oci.IsSchema1(doc.MediaType) {
 		return
-	case c.Auth == anonymous:
-		err = r.mesh().Disk.Put(doc.Digest, doc.MediaType, doc.Data)
-	default:
-		err = r.mesh().Disk.PutPrivate(c.Ref, doc.Digest, doc.MediaType, doc.Data)
 	}
+	doc.Warnings = nil
+	err := r.mesh().Disk.Put(c.Ref, doc.Digest, doc.MediaType, doc.Data, c.Auth != anonymous)
 	if err != nil {
 		log.Warnw("manifest not stored", "blob", doc.Digest, "err", err)
 	}
@@ -105,10 +99,12 @@ func fromAnywhere(ref oci.Ref, d digest.Digest, size int64) fetch.Request {
 
 // fromPeers returns a request to the mesh that never reaches the registry.
 func fromPeers(ref oci.Ref, d digest.Digest, size int64, private bool) fetch.Request {
-	if private {
-		return fetch.Request{Ref: ref, Digest: d, Size: size, Private: true, PublicName: d, From: fetch.Peers | fetch.Seeds}
-	}
-	return fetch.Request{Digest: d, Size: size, From: fetch.Peers | fetch.Seeds}
+	return fetch.Request{Ref: ref, Digest: d, Size: size, Private: private, From: fetch.Peers | fetch.Seeds}
+}
+
+// meshCopy returns what the Inventory knows a blob or manifest by.
+func (r *Resolver) meshCopy(ref oci.Ref, d digest.Digest, private bool) fetch.Copy {
+	return fetch.Copy{Name: r.mesh().Inventory.Name(ref, d), Private: private}
 }
 
 // copyOf finds a manifest on this node or at peers, without the registry. It returns a private
@@ -135,7 +131,7 @@ func (r *Resolver) copyOf(ctx context.Context, n Name, private bool) (Document, 
 // as the layer that a client is reading.
 func (r *Resolver) useManifests(c Caller, d digest.Digest) {
 	for depth := 0; d != "" && depth < maxNesting; depth++ {
-		r.mesh().Disk.UsePrivate(c.Ref, d)
+		r.mesh().Disk.Use(c.Ref, d)
 		d = r.ledger.raw(c.Auth, ManifestName(c.Ref, d)).via
 	}
 }

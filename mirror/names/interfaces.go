@@ -42,17 +42,13 @@ type Mesh struct {
 
 // Disk keeps manifests where other nodes find them.
 type Disk interface {
-	// Get returns a public manifest, which may be damaged, and the media type that it was stored with.
-	Get(d digest.Digest) (mediaType string, data []byte, ok bool)
-	// Put stores a public manifest.
-	Put(d digest.Digest, mediaType string, data []byte) error
-	// GetPrivate is Get for a manifest under its private name, which all repositories of a
-	// registry share.
-	GetPrivate(ref oci.Ref, d digest.Digest) (mediaType string, data []byte, ok bool)
-	// UsePrivate delays the eviction of a private manifest as GetPrivate does, without reading it.
-	UsePrivate(ref oci.Ref, d digest.Digest)
-	// PutPrivate stores a manifest under its private name.
-	PutPrivate(ref oci.Ref, d digest.Digest, mediaType string, data []byte) error
+	// Get returns a manifest, which may be damaged, and the media type that it was stored with. All
+	// repositories of a registry share one copy. Unless private is true, that has to be public.
+	Get(ref oci.Ref, d digest.Digest, private bool) (mediaType string, data []byte, ok bool)
+	// Put stores a manifest. Unless private is true, the copy is public from then on.
+	Put(ref oci.Ref, d digest.Digest, mediaType string, data []byte, private bool) error
+	// Use delays the eviction of a manifest as Get does, without reading it.
+	Use(ref oci.Ref, d digest.Digest)
 }
 
 // Content is what this node and its peers have.
@@ -62,21 +58,20 @@ type Content interface {
 	// Manifest returns a manifest from this disk or a peer. If no node has it, one node reads it
 	// from the registry for all. The resolver verifies the digest.
 	Manifest(ctx context.Context, w fetch.Request) ([]byte, error)
-	// Publish gives a private blob on this disk its public name, if the registry gives it to
-	// anonymous requests. It does nothing if the blob is not here.
-	Publish(ctx context.Context, ref oci.Ref, d digest.Digest) error
+	// CheckPublic marks a private blob on this disk as public, if the registry gives it to an
+	// anonymous request. It does nothing if the blob is not here.
+	CheckPublic(ctx context.Context, ref oci.Ref, d digest.Digest) error
 }
 
 // Inventory tells which blobs and manifests the mesh has completely. It fetches nothing.
 type Inventory interface {
-	// PrivateName returns the name of a private copy in the mesh. A public copy is named by its
-	// digest.
-	PrivateName(ref oci.Ref, d digest.Digest) digest.Digest
+	// Name returns the name of a blob in the mesh.
+	Name(ref oci.Ref, d digest.Digest) digest.Digest
 	// IsHere reports whether this node has a blob.
-	IsHere(name digest.Digest) bool
-	// Count returns how many blobs are on this node or another, each under any of its names. When ctx
-	// ends, it returns how many it has found.
-	Count(ctx context.Context, blobs [][]digest.Digest) int
+	IsHere(fetch.Copy) bool
+	// Count returns how many blobs are on this node or another. When ctx ends, it returns how many it
+	// has found.
+	Count(ctx context.Context, blobs []fetch.Copy) int
 }
 
 // Witnesses are the trusted nodes: this node believes them when they report what a registry has
@@ -95,19 +90,17 @@ type Witnesses interface {
 // alone stands in for the parts of a Mesh that a node does not have.
 type alone struct{}
 
-func (alone) Get(digest.Digest) (string, []byte, bool)                 { return "", nil, false }
-func (alone) GetPrivate(oci.Ref, digest.Digest) (string, []byte, bool) { return "", nil, false }
-func (alone) UsePrivate(oci.Ref, digest.Digest)                        {}
-func (alone) Put(digest.Digest, string, []byte) error                  { return nil }
-func (alone) PutPrivate(oci.Ref, digest.Digest, string, []byte) error  { return nil }
-func (alone) AnyConnected(context.Context) bool                        { return false }
-func (alone) Manifest(context.Context, fetch.Request) ([]byte, error)  { return nil, ErrNotShared }
-func (alone) Publish(context.Context, oci.Ref, digest.Digest) error    { return nil }
-func (alone) PrivateName(oci.Ref, digest.Digest) digest.Digest         { return "" }
-func (alone) IsHere(digest.Digest) bool                                { return false }
-func (alone) Count(context.Context, [][]digest.Digest) int             { return 0 }
-func (alone) Ask(context.Context, Question) []Report                   { return nil }
-func (alone) Tell(Name)                                                {}
-func (alone) TellGrants(Name, Hash, bool)                              {}
-func (alone) List() []Pin                                              { return nil }
-func (alone) Save([]Pin) error                                         { return nil }
+func (alone) Get(oci.Ref, digest.Digest, bool) (string, []byte, bool)   { return "", nil, false }
+func (alone) Put(oci.Ref, digest.Digest, string, []byte, bool) error    { return nil }
+func (alone) Use(oci.Ref, digest.Digest)                                {}
+func (alone) AnyConnected(context.Context) bool                         { return false }
+func (alone) Manifest(context.Context, fetch.Request) ([]byte, error)   { return nil, ErrNotShared }
+func (alone) CheckPublic(context.Context, oci.Ref, digest.Digest) error { return nil }
+func (alone) Name(oci.Ref, digest.Digest) digest.Digest                 { return "" }
+func (alone) IsHere(fetch.Copy) bool                                    { return false }
+func (alone) Count(context.Context, []fetch.Copy) int                   { return 0 }
+func (alone) Ask(context.Context, Question) []Report                    { return nil }
+func (alone) Tell(Name)                                                 {}
+func (alone) TellGrants(Name, Hash, bool)                               {}
+func (alone) List() []Pin                                               { return nil }
+func (alone) Save([]Pin) error                                          { return nil }

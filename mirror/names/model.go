@@ -26,11 +26,11 @@ type Hub interface {
 	Files(ref oci.Ref, commit string) (files []ModelFile, complete bool)
 	// Complete reports whether all files of a commit are known.
 	Complete(ref oci.Ref, commit string) bool
-	// List returns the manifest of the known files of a commit, with their public or private names.
+	// List returns the manifest of the known files of a commit. private is for IsPublicLayer.
 	List(ref oci.Ref, commit string, private bool) ([]byte, error)
 	// AddList takes in such a manifest from a trusted node or an earlier run.
 	AddList(ref oci.Ref, manifest []byte) (commit string, err error)
-	// IsPublicLayer reports whether a layer of a result of List has its public name.
+	// IsPublicLayer reports whether a layer of a result of List is public.
 	IsPublicLayer(ref oci.Ref, d digest.Digest) bool
 	// SaveLists calls Resolver.SaveList for each commit that has more known files than before.
 	SaveLists()
@@ -38,11 +38,11 @@ type Hub interface {
 	Authorization() (string, error)
 }
 
-// ModelFile is a file of a commit, with its two names in the mesh.
+// ModelFile is a file of a commit.
 type ModelFile struct {
-	Path            string
-	Public, Private digest.Digest
-	Empty           bool // no node stores it
+	Path   string
+	Digest digest.Digest // as in the list of the commit
+	Empty  bool          // no node stores it
 }
 
 // UseHub makes the resolver know models. Call it before the first request.

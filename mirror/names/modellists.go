@@ -38,14 +38,10 @@ func (r *Resolver) SaveList(ref oci.Ref, commit string) error {
 	}
 	data, err := r.hub.List(ref, commit, !public)
 	doc := newDocument(digest.FromBytes(data), "", data)
-	switch {
-	case err != nil, len(data) > MaxList:
-		return nil
-	case public:
-		err = r.mesh().Disk.Put(doc.Digest, doc.MediaType, data)
-	default:
-		err = r.mesh().Disk.PutPrivate(ref, doc.Digest, doc.MediaType, data)
+	if err != nil || len(data) > MaxList {
+		return nil //nolint:nilerr // a later call would fail too
 	}
+	err = r.mesh().Disk.Put(ref, doc.Digest, doc.MediaType, data, !public)
 	if err == nil {
 		r.setList(whole, doc.Digest)
 	}
@@ -58,8 +54,8 @@ func (r *Resolver) saveLists() {
 	}
 }
 
-// forgetPrivateList drops the list of a commit that is turning public, because it has the private
-// names of the files.
+// forgetPrivateList drops the list of a commit that is turning public, because anonymous clients
+// cannot get it until it is saved again.
 func (r *Resolver) forgetPrivateList(commit Name) {
 	if m := r.newestVersion(commit); m.Digest != "" && m.PublicAt.IsZero() && !r.hasPublicCopy(ManifestName(commit.Ref, m.Digest)) {
 		r.setList(commit, "")

@@ -10,6 +10,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -27,7 +28,7 @@ type Drill struct {
 	away   *Resolver
 	client Caller
 	model  ModelQuery
-	files  map[digest.Digest]ModelFile // of the model, by their public names
+	files  map[digest.Digest]ModelFile // of the model, by their digests
 }
 
 // NewDrill begins an outage check for a client. Close it after use.
@@ -112,46 +113,32 @@ func (d *Drill) modelManifest(ctx context.Context, revision string) (Document, e
 	d.model = ModelQuery{Caller: d.client, Revision: v.Commit}
 	d.files = make(map[digest.Digest]ModelFile)
 	for _, f := range files {
-		d.files[f.Public] = f
+		d.files[f.Digest] = f
 	}
 	data, err := d.away.hub.List(d.client.Ref, v.Commit, false)
 	return newDocument(digest.FromBytes(data), "", data), err
 }
 
-// Blob returns the names in the mesh under which the pull would find a blob. The blob belongs to a
-// manifest that Manifest has returned, and private is its private name. Blob returns no names if
-// the client would be refused.
-func (d *Drill) Blob(ctx context.Context, blob, private digest.Digest) []digest.Digest {
+// Blob returns the copy in the mesh that the pull would look for. The blob belongs to a manifest that
+// Manifest has returned. ok is false if the client would be refused.
+func (d *Drill) Blob(ctx context.Context, blob digest.Digest) (_ fetch.Copy, ok bool) {
 	if f, ok := d.files[blob]; ok {
-		return d.file(ctx, f)
+		d.model.Path = f.Path
+		v, ok := d.away.ViewInOutage(ctx, d.model, ErrAway)
+		d.add(v.Basis)
+		return d.away.meshCopy(d.client.Ref, blob, v.Private), ok
 	}
 	g, err := d.away.HeadBlob(ctx, d.client, blob) // unlike AllowBlob, it takes no fresh grant
 	if err != nil {
-		return nil
+		return fetch.Copy{}, false
 	}
 	d.add(Basis{Until: g.until})
 	w := d.away.requestFor(ctx, d.client.Ref, blob, g)
-	if !w.IsPrivate() {
-		return []digest.Digest{blob}
-	}
-	if w.Authorization != anonymous && d.away.confirmBlob(ctx, d.client, blob, g) != nil {
+	unconfirmed := w.Authorization != anonymous && d.away.confirmBlob(ctx, d.client, blob, g) != nil
+	if unconfirmed {
 		d.Unconfirmed = append(d.Unconfirmed, blob)
-		return []digest.Digest{blob}
 	}
-	return []digest.Digest{blob, private}
-}
-
-func (d *Drill) file(ctx context.Context, f ModelFile) []digest.Digest {
-	d.model.Path = f.Path
-	v, ok := d.away.ViewInOutage(ctx, d.model, ErrAway)
-	d.add(v.Basis)
-	switch {
-	case !ok:
-		return nil
-	case v.Private:
-		return []digest.Digest{f.Public, f.Private}
-	}
-	return []digest.Digest{f.Public}
+	return d.away.meshCopy(d.client.Ref, blob, w.IsPrivate() && !unconfirmed), true
 }
 
 func (d *Drill) add(b Basis) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
@@ -86,6 +87,5 @@ func (r *Resolver) currentDigest(ctx context.Context, n Name) digest.Digest {
 func (r *Resolver) isInMesh(ctx context.Context, ref oci.Ref, d digest.Digest) bool {
 	ctx, cancel := context.WithTimeout(ctx, imageSearchTimeout)
 	defer cancel()
-	inventory := r.mesh().Inventory
-	return inventory.Count(ctx, [][]digest.Digest{{d, inventory.PrivateName(ref, d)}}) > 0
+	return r.mesh().Inventory.Count(ctx, []fetch.Copy{r.meshCopy(ref, d, true)}) > 0
 }

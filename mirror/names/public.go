@@ -99,8 +99,8 @@ func (r *Resolver) isPublicBlob(ctx context.Context, n Name, g Grant) bool {
 	public, current := r.lastVisibility(n, g)
 	switch {
 	case g.stale && !g.forRange:
-		// In an outage, a blob that counts as private is looked for under both names. That needs a
-		// confirmation, which this node has already or a trusted node can give.
+		// In an outage, a private request gets any copy, and a public one only a public copy. The first
+		// needs a confirmation, which this node has already or a trusted node can give.
 		return public && !r.confirmed(n, g) && !r.Vouches(n.Ref)
 	case current:
 		return public
@@ -137,9 +137,9 @@ func (r *Resolver) askVisibility(ctx context.Context, n Name, g Grant) error {
 	return err
 }
 
-// publish gives public names to the parts of a manifest that were stored under private names. The
-// registry has to give each part to an anonymous request first.
-func (r *Resolver) publish(ctx context.Context, n Name, depth int) error {
+// checkPublic marks the copies of an image as public that were fetched with credentials, so that
+// anonymous clients get them in an outage. The registry has to allow each part.
+func (r *Resolver) checkPublic(ctx context.Context, n Name, depth int) error {
 	if !r.ledger.raw(anonymous, n).confirmed {
 		q := headOf(anonymous, n, ownNode)
 		q.publicCheck = true
@@ -156,13 +156,13 @@ func (r *Resolver) publish(ctx context.Context, n Name, depth int) error {
 		var err error
 		switch part := partName(n.Ref, p); {
 		case !p.Manifest:
-			err = r.mesh().Content.Publish(ctx, n.Ref, p.Digest)
+			err = r.mesh().Content.CheckPublic(ctx, n.Ref, p.Digest)
 		case depth < maxNesting && (r.records.get(part).Digest != "" || r.isPinned(part)):
-			err = r.publish(ctx, part, depth+1)
+			err = r.checkPublic(ctx, part, depth+1)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return r.mesh().Content.Publish(ctx, n.Ref, n.Digest)
+	return nil
 }

@@ -22,7 +22,7 @@ type BlobAccess struct {
 
 // BlobReader brings a blob to a client.
 type BlobReader interface {
-	// HasPublicCopy reports whether the blob is complete on this disk under its public name.
+	// HasPublicCopy reports whether the blob is complete on this disk, and known to be public.
 	HasPublicCopy() bool
 	// Open opens the blob, and sends nothing to the client.
 	Open(fetch.Request) (send.Content, error)
@@ -61,7 +61,7 @@ func (a BlobAccess) read(ctx context.Context, q fetch.Request, to BlobReader) (s
 		return 0, err
 	}
 	if q.Authorization != anonymous {
-		err = a.confirm(ctx, q, to)
+		err = a.confirm(ctx, to)
 	}
 	if err != nil {
 		_ = blob.Close()
@@ -75,9 +75,8 @@ func (a BlobAccess) read(ctx context.Context, q fetch.Request, to BlobReader) (s
 
 // confirm has the registry confirm that the repository has the blob. If the registry cannot
 // answer, a public copy on this disk is sent without confirmation.
-func (a BlobAccess) confirm(ctx context.Context, q fetch.Request, to BlobReader) error {
-	inOutage := q.PublicName != ""
-	if inOutage && to.HasPublicCopy() {
+func (a BlobAccess) confirm(ctx context.Context, to BlobReader) error {
+	if a.resolver.isStale(a.caller.Ref, a.grant) && to.HasPublicCopy() {
 		return nil
 	}
 	err := a.resolver.confirmBlob(ctx, a.caller, a.digest, a.grant)
@@ -106,8 +105,8 @@ func (a BlobAccess) open(q fetch.Request, to BlobReader) (send.Content, error) {
 // openUnconfirmed is called if the registry has not confirmed a private blob, because of cause. A public
 // copy at peers needs no confirmation, and neither does the registry's own response to the caller.
 func (a BlobAccess) openUnconfirmed(q fetch.Request, to BlobReader, cause error) (send.Content, error) {
-	if q.PublicName != "" && oci.IsOutage(cause) {
-		blob, err := to.Open(q.PublicCopy())
+	if oci.IsOutage(cause) {
+		blob, err := to.Open(fromPeers(q.Ref, q.Digest, q.Size, false))
 		if err == nil {
 			return blob, nil
 		}

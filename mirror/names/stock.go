@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/platform"
 )
@@ -62,14 +62,10 @@ func (r *Resolver) modelStock(ctx context.Context, ref oci.Ref, o option) (s sto
 	ctx, cancel := context.WithTimeout(ctx, modelSearchTimeout)
 	defer cancel()
 	files, listed := r.hub.Files(ref, r.loadList(ctx, ref, o.Target, o.private))
-	var blobs [][]digest.Digest
+	var blobs []fetch.Copy
 	for _, f := range files {
-		switch {
-		case f.Empty:
-		case o.private:
-			blobs = append(blobs, []digest.Digest{f.Public, f.Private})
-		default:
-			blobs = append(blobs, []digest.Digest{f.Public})
+		if !f.Empty {
+			blobs = append(blobs, r.meshCopy(ref, f.Digest, o.private))
 		}
 	}
 	s.parts = r.mesh().Inventory.Count(ctx, blobs)
@@ -104,7 +100,7 @@ func (r *Resolver) imageStock(ctx context.Context, ref oci.Ref, o option) (s sto
 type imageSearch struct {
 	r             *Resolver
 	ref           oci.Ref
-	private       bool            // copies with private names count too
+	private       bool            // private copies count too
 	onlyConfirmed bool            // as in option
 	attestations  []digest.Digest // of the images so far
 }
@@ -117,7 +113,7 @@ func (s *imageSearch) hasImage(ctx context.Context, d digest.Digest, depth int) 
 func (s *imageSearch) manifest(ctx context.Context, d digest.Digest) (oci.Manifest, bool) {
 	n := ManifestName(s.ref, d)
 	// Ask whether any node has the manifest first, because a fetch takes longer to fail.
-	if !s.r.isHere(n) && s.r.mesh().Inventory.Count(ctx, [][]digest.Digest{s.namesOf(d)}) == 0 {
+	if !s.r.isHere(n) && s.r.mesh().Inventory.Count(ctx, []fetch.Copy{s.r.meshCopy(s.ref, d, s.private)}) == 0 {
 		return oci.Manifest{}, false
 	}
 	doc, ok := s.r.copyOf(ctx, n, s.private)
@@ -126,10 +122,10 @@ func (s *imageSearch) manifest(ctx context.Context, d digest.Digest) (oci.Manife
 }
 
 func (s *imageSearch) hasParts(ctx context.Context, m oci.Manifest, depth int) bool {
-	var blobs [][]digest.Digest
+	var blobs []fetch.Copy
 	for _, desc := range m.AllBlobs() {
 		if p, ok := oci.PartOf(desc); ok && p.Size != 0 && len(desc.Data) == 0 {
-			blobs = append(blobs, s.namesOfBlob(p.Digest))
+			blobs = append(blobs, s.blobCopy(p.Digest))
 		}
 	}
 	if len(m.Manifests) == 0 {
@@ -147,18 +143,9 @@ func (s *imageSearch) hasParts(ctx context.Context, m oci.Manifest, depth int) b
 	return s.hasImage(ctx, image.Digest, depth+1)
 }
 
-func (s *imageSearch) namesOfBlob(d digest.Digest) []digest.Digest {
-	if s.onlyConfirmed && !s.r.isHeld(BlobName(s.ref, d)) {
-		return []digest.Digest{d}
-	}
-	return s.namesOf(d)
-}
-
-func (s *imageSearch) namesOf(d digest.Digest) []digest.Digest {
-	if s.private {
-		return []digest.Digest{d, s.r.mesh().Inventory.PrivateName(s.ref, d)}
-	}
-	return []digest.Digest{d}
+func (s *imageSearch) blobCopy(d digest.Digest) fetch.Copy {
+	mayBePrivate := !s.onlyConfirmed || s.r.isHeld(BlobName(s.ref, d))
+	return s.r.meshCopy(s.ref, d, s.private && mayBePrivate)
 }
 
 // entryForHost returns the entry of an index that containerd and docker take on this host. If no entry
@@ -176,6 +163,5 @@ func (r *Resolver) isHere(n Name) bool {
 	if n.Digest == "" {
 		return false
 	}
-	inventory := r.mesh().Inventory
-	return r.private.Contains(n) || slices.ContainsFunc([]digest.Digest{n.Digest, inventory.PrivateName(n.Ref, n.Digest)}, inventory.IsHere)
+	return r.private.Contains(n) || r.mesh().Inventory.IsHere(r.meshCopy(n.Ref, n.Digest, true))
 }

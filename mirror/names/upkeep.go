@@ -139,7 +139,7 @@ func (r *Resolver) askAgain(ctx context.Context, n Name, pinned []pinnedName) er
 	}
 	hasManifest := !n.Model && n.Kind != Referrers && m.Digest != ""
 	if err == nil && wasPrivate && hasManifest {
-		err = r.publish(ctx, ManifestName(n.Ref, m.Digest), 0)
+		err = r.checkPublic(ctx, ManifestName(n.Ref, m.Digest), 0)
 	}
 	if !isSilence(err) {
 		r.rechecks.Remove(n)

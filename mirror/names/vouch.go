@@ -28,7 +28,7 @@ type vouchedReport struct {
 	Basis
 	at      time.Time
 	size    int64 // bytes, or -1
-	private bool  // the mesh may have the content under its private names
+	private bool  // the mesh may have only private copies
 	deleted bool  // the report also counts after a 404 from the registry
 }
 
@@ -147,7 +147,7 @@ var anyVersion Hash
 // others.
 //
 // Each node knows only a part. A node that has seen a version turn public does not know that the
-// mesh has fetched it under its private names, and a node may lack a model's list of files. So the
+// mesh has only private copies of it, and a node may lack a model's list of files. So the
 // result combines all reports that count for the version, whichever of them has arrived first.
 func (r *Resolver) combineReports(reports []Report, m Meaning, deleted bool) (vouchedReport, bool) {
 	var pinned, recent []Report
@@ -179,8 +179,8 @@ func (r *Resolver) combineReports(reports []Report, m Meaning, deleted bool) (vo
 	return vr, true
 }
 
-// mayHavePrivateFiles reports whether the mesh may have the files of a vouched commit under their
-// private names. Trusted nodes may have reported that only for the branch by which a client has
+// mayHavePrivateFiles reports whether the mesh may have only private copies of the files of a vouched
+// commit. Trusted nodes may have reported that only for the branch by which a client has
 // just found the commit. So such a report is cached for the client's later requests, which name
 // the commit.
 func (r *Resolver) mayHavePrivateFiles(ref oci.Ref, vr vouchedReport) bool {

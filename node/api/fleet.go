@@ -10,6 +10,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/blobid"
 	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/doctor"
@@ -43,8 +44,12 @@ func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 		out.Image = a.share(q.Blobs)
 	}
 	if q.Which {
-		for _, d := range q.Blobs {
-			out.Image.Which = append(out.Image.Which, a.isComplete(d))
+		for i, d := range q.Blobs {
+			info, _ := a.Store.Stat(a.Store.NameOf(blobid.Of(d)))
+			out.Image.Which = append(out.Image.Which, info.Complete)
+			if info.Complete && !info.Public {
+				out.Image.Private = append(out.Image.Private, i)
+			}
 		}
 	}
 	a.Watch.Answer(q, &out)
@@ -97,7 +102,7 @@ func (a *API) share(blobs []digest.Digest) *fleet.Share {
 		s.Free = &left
 	}
 	for _, d := range blobs {
-		info, err := a.Store.Stat(d)
+		info, err := a.Store.Stat(a.Store.NameOf(blobid.Of(d)))
 		if err != nil {
 			continue
 		}

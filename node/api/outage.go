@@ -14,6 +14,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -181,18 +182,17 @@ func (p *outagePull) Referrers(ctx context.Context, attestation oci.Image, _ str
 	return preheat.Referrers{Index: l.Data}, err
 }
 
-// allowedBlobs returns the blobs that a pull would look for on other hosts, each with the names that it
-// may have. It adds the blobs that the client would be refused to Missing.
-func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (elsewhere [][]digest.Digest) {
+// allowedBlobs returns the blobs that a pull would look for on other hosts. It adds the blobs that
+// the client would be refused to Missing.
+func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (elsewhere []fetch.Copy) {
 	for _, b := range blobs {
-		private, _ := backend.PrivateName(p.image.Ref, b.Digest)
-		switch names := p.outage.Blob(ctx, b.Digest, cmp.Or(private, b.Digest)); {
-		case len(names) == 0:
+		switch c, allowed := p.outage.Blob(ctx, b.Digest); {
+		case !allowed:
 			p.Missing = append(p.Missing, b.Digest.String())
-		case slices.ContainsFunc(names, p.api.isComplete):
+		case p.api.has(c):
 			p.addHolders(thisHost)
 		default:
-			elsewhere = append(elsewhere, names)
+			elsewhere = append(elsewhere, c)
 		}
 	}
 	return elsewhere
@@ -200,15 +200,12 @@ func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (e
 
 // findHolders adds the holders of blobs to From, and the blobs without one to Missing. It returns
 // how many members have not told what they have.
-func (p *outagePull) findHolders(ctx context.Context, members []topology.Member, blobs [][]digest.Digest) int {
-	holders, untold := fleet.Holders(ctx, p.api.Host, members, slices.Concat(blobs...))
+func (p *outagePull) findHolders(ctx context.Context, members []topology.Member, blobs []fetch.Copy) int {
+	holders, untold := fleet.Holders(ctx, p.api.Host, members, blobs)
 	hosts, from := p.api.hostNames(), map[string]bool{}
-	for _, names := range blobs {
-		var ids []string
-		for _, name := range names {
-			ids = append(ids, holders[name]...)
-		}
-		if d, _ := store.Content(names[0]); len(ids) == 0 {
+	for _, c := range blobs {
+		ids := holders[c]
+		if d, _ := store.Content(c.Name); len(ids) == 0 {
 			p.Missing = append(p.Missing, d.String())
 		}
 		for _, id := range ids {
@@ -219,10 +216,10 @@ func (p *outagePull) findHolders(ctx context.Context, members []topology.Member,
 	return untold
 }
 
-// isComplete reports whether the store has all of a blob.
-func (a *API) isComplete(name digest.Digest) bool {
-	info, err := a.Store.Stat(name)
-	return err == nil && info.Complete
+// has reports whether the store has all of a copy.
+func (a *API) has(c fetch.Copy) bool {
+	info, _ := a.Store.Stat(c.Name)
+	return info.Complete && (info.Public || c.Private)
 }
 
 // hostNames returns the name and address of each other host, by peer id.

@@ -53,6 +53,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/blobid"
 	"github.com/meshd-project/meshd/node/history"
 	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/keep"
@@ -75,8 +76,8 @@ var errNotAsked = errors.New("not asked: the others took too long")
 
 // Question is what a node asks each member.
 type Question struct {
-	// Blobs are the blobs of an image, by their names in the store. It is empty if the question is
-	// not about an image.
+	// Blobs are the blobs of an image, by their names in the store. Other members are told only
+	// their ids. It is empty if the question is not about an image.
 	Blobs []digest.Digest `json:"blobs,omitempty"`
 	// Which asks for Share.Which.
 	Which bool `json:"which,omitempty"`
@@ -115,6 +116,8 @@ type Share struct {
 	Free  *int64 `json:"free,omitempty"` // bytes that meshd may still take of the disk; nil from older nodes
 	// Which says for each blob of the question whether it is complete. Older nodes leave it out.
 	Which []bool `json:"which,omitempty"`
+	// Private has the positions in Which of the complete blobs that are not known to be public.
+	Private []int `json:"private,omitempty"`
 }
 
 // Serve answers the questions of other members until stop is called.
@@ -193,6 +196,10 @@ func NameClosed(self *Host, hosts []Host) {
 }
 
 func askMember(ctx context.Context, h host.Host, m topology.Member, q Question) (a Answer, err error) {
+	q.Blobs = slices.Clone(q.Blobs)
+	for i, name := range q.Blobs {
+		q.Blobs[i] = blobid.Of(name)
+	}
 	err = talkTo(ctx, h, m, Protocol, func(s io.ReadWriter) error {
 		if err := json.NewEncoder(s).Encode(q); err != nil {
 			return err

@@ -1,39 +1,44 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/node/topology"
 )
 
 // Holders asks all members which of the blobs they have completely. It returns the peer ids of the
 // holders of each blob, and how many members have given no usable answer.
-func Holders(ctx context.Context, h host.Host, members []topology.Member, blobs []digest.Digest) (holders map[digest.Digest][]string, untold int) {
-	holders = make(map[digest.Digest][]string)
+func Holders(ctx context.Context, h host.Host, members []topology.Member, blobs []fetch.Copy) (holders map[fetch.Copy][]string, untold int) {
+	holders = make(map[fetch.Copy][]string)
 	for some := range slices.Chunk(blobs, maxBlobs) {
-		hosts := Ask(ctx, h, members, Question{Blobs: some, Which: true}, noPorts)
+		hosts := Ask(ctx, h, members, questionAbout(some), noPorts)
 		untold = max(untold, addHolders(holders, some, hosts))
 	}
 	return holders, untold
 }
 
+func questionAbout(blobs []fetch.Copy) Question {
+	q := Question{Which: true}
+	for _, b := range blobs {
+		q.Blobs = append(q.Blobs, b.Name)
+	}
+	return q
+}
+
 // addHolders adds the answers to a question about blobs, and returns how many are of no use.
-// Nodes of earlier releases only count their blobs, which is enough if they have all or none.
-func addHolders(holders map[digest.Digest][]string, blobs []digest.Digest, hosts []Host) (untold int) {
+func addHolders(holders map[fetch.Copy][]string, blobs []fetch.Copy, hosts []Host) (untold int) {
 	for _, h := range hosts {
-		share := cmp.Or(h.Image, &Share{})
-		listed, all := len(share.Which) == len(blobs), share.Blobs == len(blobs)
-		if h.Image == nil || !listed && !all && share.Blobs > 0 {
+		if h.Image == nil || len(h.Image.Which) != len(blobs) {
 			untold++
+			continue
 		}
-		for i, d := range blobs {
-			if all || listed && share.Which[i] {
-				holders[d] = append(holders[d], h.PeerID)
+		for i, b := range blobs {
+			if h.Image.Which[i] && (b.Private || !slices.Contains(h.Image.Private, i)) {
+				holders[b] = append(holders[b], h.PeerID)
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/node/topology"
 )
@@ -33,8 +34,8 @@ type Finder struct {
 	Providers func(ctx context.Context, name digest.Digest, found func([]peer.AddrInfo)) error
 }
 
-// Count returns how many blobs other members have completely, each under any of its names.
-func (f Finder) Count(ctx context.Context, blobs [][]digest.Digest) int {
+// Count returns how many blobs other members have completely.
+func (f Finder) Count(ctx context.Context, blobs []fetch.Copy) int {
 	if len(blobs) == 0 {
 		return 0
 	}
@@ -57,11 +58,11 @@ type search struct {
 	running sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
-	missing [][]digest.Digest
+	missing []fetch.Copy
 	asked   map[peer.ID]bool
 }
 
-func (s *search) stillMissing() [][]digest.Digest {
+func (s *search) stillMissing() []fetch.Copy {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.missing)
@@ -72,9 +73,9 @@ func (s *search) stillMissing() [][]digest.Digest {
 // rest. It reports whether any missing blob was found.
 func (s *search) askProviders(ctx context.Context) bool {
 	missing := s.stillMissing()
-	for _, name := range slices.Concat(missing[max(0, len(missing)-lookupsAtOnce):]...) {
+	for _, b := range missing[max(0, len(missing)-lookupsAtOnce):] {
 		s.running.Go(func() {
-			_ = s.Providers(ctx, name, func(found []peer.AddrInfo) { s.ask(ctx, found) }) // it fails only by its context
+			_ = s.Providers(ctx, b.Name, func(found []peer.AddrInfo) { s.ask(ctx, found) }) // it fails only by its context
 		})
 	}
 	s.running.Wait()
@@ -98,16 +99,14 @@ func (s *search) askOne(ctx context.Context, p peer.AddrInfo) {
 	defer cancel()
 	var m topology.Member
 	m.ID, m.Addrs = p.ID, p.Addrs
-	holders := make(map[digest.Digest][]string)
-	for names := range slices.Chunk(slices.Concat(s.stillMissing()...), maxBlobs) {
-		a, err := s.askUntilFree(ctx, m, Question{Blobs: names, Which: true})
-		addHolders(holders, names, []Host{newHost(m, a, err)})
+	holders := make(map[fetch.Copy][]string)
+	for some := range slices.Chunk(s.stillMissing(), maxBlobs) {
+		a, err := s.askUntilFree(ctx, m, questionAbout(some))
+		addHolders(holders, some, []Host{newHost(m, a, err)})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.missing = slices.DeleteFunc(s.missing, func(names []digest.Digest) bool {
-		return slices.ContainsFunc(names, func(name digest.Digest) bool { return len(holders[name]) > 0 })
-	})
+	s.missing = slices.DeleteFunc(s.missing, func(b fetch.Copy) bool { return len(holders[b]) > 0 })
 	if len(s.missing) == 0 {
 		s.done()
 	}

@@ -9,6 +9,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/blobid"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // In a large mesh, a seed has one blob, a provider has two, and another provider hangs.
@@ -30,7 +33,7 @@ func TestFinderCountsOnlyWhatMembersConfirm(t *testing.T) {
 			}
 		}
 		defer Serve(h[1], holding("base"))()
-		defer Serve(h[2], holding("private top", "config"))()
+		defer Serve(h[2], holding("top", blobid.Of("sha512:config")))()
 		defer Serve(h[3], func(ctx context.Context, _ Question) Answer {
 			<-ctx.Done()
 			return Answer{}
@@ -43,7 +46,7 @@ func TestFinderCountsOnlyWhatMembersConfirm(t *testing.T) {
 				return nil
 			},
 		}
-		if got := f.Count(t.Context(), [][]digest.Digest{{"base"}, {"top", "private top"}, {"evicted"}, {"config"}}); got != 3 {
+		if got := f.Count(t.Context(), []fetch.Copy{{Name: "base"}, {Name: "top"}, {Name: "evicted"}, {Name: "sha512:config"}}); got != 3 {
 			t.Errorf("found %d blobs, want 3", got)
 		}
 	})

@@ -4,8 +4,8 @@
 // Such a file does not say who may read it. The answer of just any registry is not enough either: a
 // client can name a registry of its own, which claims to have the digest of a private layer. So only
 // two kinds of registries count: the one in the name of an image that has the blob, and those in the
-// node's configuration. If that registry gives the blob to anonymous clients, the blob gets its public
-// name. Otherwise it gets the registry's private name (store.Scoped). From then on it is like a blob
+// node's configuration. The blob is named by that registry (store.Scoped), and is marked as public if
+// the registry gives it to anonymous clients. From then on it is like a blob
 // that was pulled through meshd. No message of a peer starts any of this.
 //
 // Images that were built, loaded or renamed on this host are left out, unless they were pushed. No

@@ -35,7 +35,7 @@ type Config struct {
 	// Has reports whether the store has a complete blob of that name.
 	Has func(name digest.Digest) bool
 	// Adopt makes the node serve a file under a name. It returns the errors of store.Adopt.
-	Adopt func(ctx context.Context, name digest.Digest) error
+	Adopt func(ctx context.Context, name digest.Digest, public bool) error
 	// Busy reports whether pulls are under way.
 	Busy func() bool
 }
@@ -98,7 +98,7 @@ func (s *Sharer) Run(ctx context.Context) error {
 func (s *Sharer) shareAll(ctx context.Context, blobs []blob) {
 	s.blobs.Store(&blobs)
 	done, retries := make(map[blob]bool), make(map[oci.Ref]retry)
-	public, away := make(map[oci.Ref]bool), make(map[string]bool)
+	private, away := make(map[oci.Ref]bool), make(map[string]bool)
 	for _, b := range blobs {
 		if _, ok := retries[b.ref]; !ok {
 			retries[b.ref] = s.retries[b.ref]
@@ -107,7 +107,12 @@ func (s *Sharer) shareAll(ctx context.Context, blobs []blob) {
 		if done[b] || away[b.ref.Registry] || time.Now().Before(retries[b.ref].at) || ctx.Err() != nil {
 			continue
 		}
-		name, err := s.name(ctx, b, public)
+		name, _ := store.Scoped(b.ref.Registry, b.digest)
+		if name == "" || s.cfg.Has(name) {
+			done[b] = true
+			continue
+		}
+		isPublic, err := s.isPublic(ctx, b, private)
 		if err != nil {
 			log.Infow("registry gave no answer, containerd's image is not shared yet", "ref", b.ref.String(), "err", err)
 			pause := min(2*retries[b.ref].pause+lookEvery, maxRetryPause)
@@ -115,48 +120,42 @@ func (s *Sharer) shareAll(ctx context.Context, blobs []blob) {
 			away[b.ref.Registry] = errors.Is(err, context.DeadlineExceeded) || errors.Is(err, oci.ErrThrottled)
 			continue
 		}
-		done[b] = name == "" || s.cfg.Has(name) || s.adopt(ctx, name)
+		done[b] = s.adopt(ctx, name, isPublic)
 	}
 	s.done, s.retries = done, retries
 }
 
-// name returns the name under which a blob may be shared, or "" if there is none. public says for
-// each repository that has answered whether it is public, and name adds this blob's repository. A
-// blob becomes public only if the registry says so about that very blob.
-func (s *Sharer) name(ctx context.Context, b blob, public map[oci.Ref]bool) (digest.Digest, error) {
-	private, _ := store.Scoped(b.ref.Registry, b.digest)
-	switch isPublic, answered := public[b.ref]; {
-	case answered && !isPublic:
-		return private, nil
-	case answered && s.cfg.Has(b.digest):
-		return b.digest, nil
+// isPublic reports whether the registry gives that very blob to anonymous clients. private has the
+// repositories that have refused them, and isPublic may add the blob's.
+func (s *Sharer) isPublic(ctx context.Context, b blob, private map[oci.Ref]bool) (bool, error) {
+	if private[b.ref] {
+		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	switch err := s.cfg.Head(ctx, b.ref, b.digest, b.manifest, ""); {
 	case err == nil:
-		public[b.ref] = true
-		return b.digest, nil
+		return true, nil
 	case errors.Is(err, oci.ErrUnauthorized), errors.Is(err, oci.ErrDenied):
-		public[b.ref] = false
-		return private, nil
+		private[b.ref] = true
+		return false, nil
 	case errors.Is(err, oci.ErrNotFound): // some registries hide private repositories
-		return private, nil
+		return false, nil
 	default:
-		return "", errors.Join(err, ctx.Err())
+		return false, errors.Join(err, ctx.Err())
 	}
 }
 
 // adopt makes the store hash a blob, and returns false if that has to be tried again. It lets
 // pulls go first, and leaves the disk to others for half of the time.
-func (s *Sharer) adopt(ctx context.Context, name digest.Digest) bool {
+func (s *Sharer) adopt(ctx context.Context, name digest.Digest, public bool) bool {
 	for start := time.Now(); s.cfg.Busy() && time.Since(start) < maxYield; {
 		if !sleep.For(ctx, time.Second) {
 			return false
 		}
 	}
 	start := time.Now()
-	err := s.cfg.Adopt(ctx, name)
+	err := s.cfg.Adopt(ctx, name, public)
 	if errors.Is(err, store.ErrInUse) || !sleep.For(ctx, time.Since(start)) {
 		return false
 	}

@@ -25,7 +25,7 @@ type host struct {
 	index, manifest, layer digest.Digest
 	answers                map[digest.Digest]error // of all registries
 	asked                  int
-	adopted                map[digest.Digest]bool
+	adopted                map[digest.Digest]bool // true if public
 }
 
 func newHost(t *testing.T) *host {
@@ -52,8 +52,8 @@ func newHost(t *testing.T) *host {
 			return h.answers[d]
 		},
 		Listed: func(registry string) bool { return registry == "listed.example" },
-		Has:    func(name digest.Digest) bool { return h.adopted[name] },
-		Adopt:  func(_ context.Context, name digest.Digest) error { h.adopted[name] = true; return nil },
+		Has:    func(name digest.Digest) bool { _, ok := h.adopted[name]; return ok },
+		Adopt:  func(_ context.Context, name digest.Digest, public bool) error { h.adopted[name] = public; return nil },
 		Busy:   func() bool { return false },
 	})
 	return h
@@ -79,10 +79,8 @@ func TestOnlyWhatTheRegistryGivesToAnybodyBecomesPublic(t *testing.T) {
 		h.look(t.Context())
 		want := make(map[digest.Digest]bool)
 		for i, d := range []digest.Digest{h.index, h.manifest, h.layer} {
-			if i >= row.public {
-				d, _ = store.Scoped(app.Registry, d)
-			}
-			want[d] = true
+			d, _ = store.Scoped(app.Registry, d)
+			want[d] = i < row.public
 		}
 		if !maps.Equal(h.adopted, want) || h.asked != row.asked {
 			t.Errorf("%s: %d questions, shared %v", name, h.asked, h.adopted)

@@ -59,7 +59,7 @@ func (a *Attestations) Copied(b Blob, data []byte) {
 	index, _ := oci.ParseManifest(data)
 	for _, entry := range index.Manifests {
 		image := oci.AttestedImage(entry)
-		if image != "" && b.Registry != "" {
+		if image != "" {
 			a.byImage.Add(image, Blob{Ref: b.Ref, Digest: entry.Digest, Private: b.Private})
 		}
 		if a.copied.Contains(image) {

@@ -30,8 +30,8 @@ const (
 
 // Blob is a part of an image.
 type Blob struct {
-	oci.Ref                // may be zero for a public manifest
-	Digest   digest.Digest `json:"digest"` // of the content, also if the blob is private
+	oci.Ref
+	Digest   digest.Digest `json:"digest"` // of the content
 	Size     int64         `json:"size"`
 	Private  bool          `json:"private,omitempty"`
 	Manifest bool          `json:"manifest,omitempty"`
@@ -39,7 +39,7 @@ type Blob struct {
 
 func (b Blob) valid() bool {
 	named := origin.CheckHost(b.Registry) == nil && oci.ValidRepository(b.Repository)
-	return b.Digest.Validate() == nil && b.Size > 0 && (named || b.Ref == oci.Ref{} && !b.Private)
+	return b.Digest.Validate() == nil && b.Size > 0 && named
 }
 
 var errMessage = errors.New("invalid offer of blobs")
