@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -32,10 +33,11 @@ type PreheatJob struct {
 	} `json:"nodes"`
 }
 
-// Command returns a meshd command, not yet started, that talks to this node.
+// Command returns a meshd command, not yet started, that talks to this node. It uses the node's own
+// program, because today's commands give the admin token to no node of an earlier release.
 func (n *Node) Command(ctx context.Context, t testing.TB, args ...string) *exec.Cmd {
 	t.Helper()
-	return exec.CommandContext(ctx, Meshd(t), append(args, "--admin-addr", n.Admin(), "--data-dir", n.Dir)...)
+	return exec.CommandContext(ctx, cmp.Or(n.Binary, Meshd(t)), append(args, "--admin-addr", n.Admin(), "--data-dir", n.Dir)...)
 }
 
 // Run runs a meshd command that talks to this node and returns what it prints.
