@@ -140,7 +140,7 @@ func ParseBusy(h http.Header) (wait time.Duration, load uint8) {
 }
 
 // HeaderProof is the header in which a request for a piece has the blobid.Proof of its sender.
-const HeaderProof = "Meshd-Proof"
+const HeaderProof = "Meshd-Name-Proof"
 
 // PiecePath returns the path in the URL under which a node's data port serves a piece.
 func PiecePath(d digest.Digest, piece swarm.PieceIndex) string {
