@@ -140,7 +140,7 @@ func (p *cacheRmCommand) Run(ctx context.Context, std cli.Streams) error {
 	var errs []error
 	for _, what := range p.What {
 		var err error
-		if _, parseErr := digest.Parse(what); parseErr == nil {
+		if store.CheckName(digest.Digest(what)) == nil {
 			err = p.Do(ctx, http.MethodDelete, "/v1/cache/"+url.PathEscape(what), nil, nil)
 		} else {
 			err = p.removeImage(ctx, std, what)

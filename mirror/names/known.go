@@ -22,10 +22,14 @@ type Known struct {
 func (r *Resolver) Known() (out []Known) {
 	r.saveLists()
 	all := r.records.all()
-	pulled := make(map[digest.Digest]bool) // a label does not rename what anonymous clients have got
+	type stored struct {
+		registry string
+		digest   digest.Digest
+	}
+	pulled := make(map[stored]bool) // a label does not rename what anonymous clients have got
 	for _, rec := range all {
 		if rec.Name.Kind == Manifest && !r.recordedIn(rec).PublicAt.IsZero() {
-			pulled[rec.Digest] = true
+			pulled[stored{rec.Name.Registry, rec.Digest}] = true
 		}
 	}
 	listed := make(map[oci.Image]bool) // several runtimes may have the same response
@@ -36,7 +40,7 @@ func (r *Resolver) Known() (out []Known) {
 		if !n.isImage() || !exists || listed[k.Image] {
 			continue
 		}
-		publicElsewhere := n.Kind == Manifest && pulled[rec.Digest]
+		publicElsewhere := n.Kind == Manifest && pulled[stored{n.Registry, rec.Digest}]
 		if k.Private && (n.Model || publicElsewhere) {
 			continue
 		}

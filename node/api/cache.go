@@ -72,32 +72,32 @@ func (a *API) names(trusted bool) catalog.Names {
 	private := make(map[digest.Digest][]byte)
 	add := func(r catalog.Root) { names.Roots = append(names.Roots, r) }
 	for _, p := range a.Store.Pins() {
-		if !trusted && isPrivate(p) {
-			continue
+		root := catalog.Root{Name: p.Name, Source: "pin", Until: p.Until, Blobs: p.Blobs, Only: true, Private: backend.IsPrivatePin(a.Store, p)}
+		if trusted || !root.Private {
+			add(root)
 		}
-		add(catalog.Root{Name: p.Name, Source: "pin", Until: p.Until, Blobs: p.Blobs, Only: true})
 	}
 	for _, h := range a.Preheat.Holdings() {
-		blobs, err := backend.StoreNames(h.Ref, preheat.Contents{Layers: h.Layers, Private: h.Private})
+		blobs, err := backend.StoreNames(h.Ref, preheat.Contents{Layers: h.Layers})
 		if err != nil || !trusted && h.Private {
 			continue
 		}
-		root := catalog.Root{Name: withoutDigest(h.Image), Source: "preheat", Blobs: blobs, Digest: h.Digest}
+		root := catalog.Root{Name: withoutDigest(h.Image), Source: "preheat", Blobs: blobs, Manifest: backend.Name(h.Ref, h.Digest)}
 		if h.Private {
-			root.Registry, root.Documents = h.Ref.Registry, private
+			root.Private, root.Documents = true, private
 		}
 		add(root)
 	}
 	for _, k := range a.Mirror.Names().Known() {
-		root := catalog.Root{Name: oci.Image{Ref: k.Ref, Tag: k.Tag}.String(), Source: "pull", Digest: k.Digest}
+		root := catalog.Root{Name: oci.Image{Ref: k.Ref, Tag: k.Tag}.String(), Source: "pull", Manifest: backend.Name(k.Ref, k.Digest)}
 		if k.Private {
 			if !trusted {
 				continue
 			}
 			if k.Document != nil {
-				private[k.Digest] = k.Document
+				private[root.Manifest] = k.Document
 			}
-			root.Registry, root.Documents = k.Registry, private
+			root.Private, root.Documents = true, private
 		}
 		switch {
 		case k.Model && oci.IsCommit(k.Tag):
@@ -108,7 +108,7 @@ func (a *API) names(trusted bool) catalog.Names {
 			root.Name, root.Source = k.Image.String(), "digest"
 			names.Spare = append(names.Spare, root)
 		default:
-			names.Repositories[k.Digest] = k.Ref.String()
+			names.Repositories[root.Manifest] = k.Ref.String()
 		}
 	}
 	if trusted {
@@ -145,14 +145,14 @@ func writeCatalog(w http.ResponseWriter, c *catalog.Catalog) error {
 	return nil
 }
 
-// deleteBlob deletes a blob from the store. The path of the request has the name of the blob in
-// the store.
+// deleteBlob deletes a blob from the store. The path of the request has the name of one copy in the
+// store, or a digest, which stands for the copies of all registries.
 func (a *API) deleteBlob(w http.ResponseWriter, r *http.Request) error {
-	d, err := digest.Parse(r.PathValue("digest"))
-	if err != nil {
-		return admin.Errorf(http.StatusBadRequest, "%.200q is not a digest", r.PathValue("digest"))
+	d := digest.Digest(r.PathValue("digest"))
+	if store.CheckName(d) != nil {
+		return admin.Errorf(http.StatusBadRequest, "%.200q is not a digest", d)
 	}
-	switch err := a.Store.Delete(d); {
+	switch err := a.deleteCopies(d); {
 	case errors.Is(err, store.ErrNotFound):
 		return admin.Errorf(http.StatusNotFound, "%s is not here", d)
 	case errors.Is(err, store.ErrInUse):
@@ -162,6 +162,24 @@ func (a *API) deleteBlob(w http.ResponseWriter, r *http.Request) error {
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil
+}
+
+// deleteCopies deletes the blobs whose name or digest is d. A copy that has to stay does not keep
+// the others. It fails with store.ErrNotFound if there is none.
+func (a *API) deleteCopies(d digest.Digest) error {
+	var errs []error
+	for _, info := range a.Store.List() {
+		if content, _ := store.Content(info.Digest); content != d && info.Digest != d {
+			continue
+		}
+		if err := a.Store.Delete(info.Digest); !errors.Is(err, store.ErrNotFound) {
+			errs = append(errs, err)
+		}
+	}
+	if len(errs) == 0 {
+		return store.ErrNotFound
+	}
+	return errors.Join(errs...)
 }
 
 // Removed is the response of DELETE /v1/cache?image=IMAGE.

@@ -30,7 +30,8 @@ func (a *API) publicNames() func(image string) bool {
 		images[root.Name] = true
 		repositories[repositoryOf(root.Name)] = true
 	}
-	for d, repository := range names.Repositories {
+	for name, repository := range names.Repositories {
+		d, _ := store.Content(name)
 		images[repository+"@"+d.String()] = true
 		repositories[repository] = true
 	}

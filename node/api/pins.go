@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/units"
+	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -126,7 +127,7 @@ func (a *API) listPins(w http.ResponseWriter, r *http.Request) error {
 	for _, p := range a.Store.Pins() {
 		listed := a.pin(p)
 		listed.Moved = moved[p.Name]
-		if !admin.Trusted(r) && isPrivate(p) {
+		if !admin.Trusted(r) && backend.IsPrivatePin(a.Store, p) {
 			listed.Image = hiddenName
 			listed.Blobs = make([]digest.Digest, len(p.Blobs))
 		}

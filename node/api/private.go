@@ -1,25 +1,9 @@
 package api
 
-import (
-	"slices"
-
-	"github.com/opencontainers/go-digest"
-
-	"github.com/meshd-project/meshd/exchange/store"
-	"github.com/meshd-project/meshd/seed/preheat"
-)
+import "github.com/meshd-project/meshd/seed/preheat"
 
 // hiddenName stands in place of the name of a private image, for clients that may only read.
 const hiddenName = "(shown with the admin token)"
-
-// isPrivate reports whether a pin is for a private image. The first blob of a public one is its
-// manifest, whose name is its digest.
-func isPrivate(p store.Pin) bool {
-	return len(p.Blobs) == 0 || store.IsFile(p.Blobs[0]) || slices.ContainsFunc(p.Blobs, func(d digest.Digest) bool {
-		_, scoped := store.Content(d)
-		return scoped
-	})
-}
 
 // hidePrivate removes from a job everything that reveals the name or the content of a private
 // image. Until the image is resolved, nobody knows whether it is private.

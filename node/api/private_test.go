@@ -6,20 +6,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
-
-func TestPrivatePins(t *testing.T) {
-	d := digest.FromString("layer")
-	scoped, err := store.Scoped("harbor.example", d)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if isPrivate(store.Pin{Blobs: []digest.Digest{d}}) || !isPrivate(store.Pin{Blobs: []digest.Digest{scoped}}) {
-		t.Error("public and private pins are confused")
-	}
-}
 
 // Clients that may only read learn that there is a preheat of a private image, and how far it is, but
 // nothing of the image.

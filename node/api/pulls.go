@@ -64,7 +64,7 @@ func (a *API) getPulls(w http.ResponseWriter, r *http.Request) error {
 // known. Clients that are not trusted learn no more names than /v1/cache shows them.
 func (a *API) imageOf(p exchange.Pull, names catalog.Names, trusted bool) string {
 	if p.Origin.Zero() || files.IsRegistry(p.Origin.Registry) {
-		return catalog.Owner(a.Store, withBlobs(names.Roots), p.Digest, p.Name)
+		return catalog.Owner(a.Store, withBlobs(names.Roots), p.Name)
 	}
 	repository := p.Origin.Registry + "/" + p.Origin.Repository
 	var of []catalog.Root
@@ -74,7 +74,7 @@ func (a *API) imageOf(p exchange.Pull, names catalog.Names, trusted bool) string
 			of, shown = append(of, root), true
 		}
 	}
-	if image := catalog.Owner(a.Store, of, p.Digest, p.Name); image != "" {
+	if image := catalog.Owner(a.Store, of, p.Name); image != "" {
 		return image
 	}
 	for _, r := range names.Repositories {
@@ -91,7 +91,7 @@ func withBlobs(roots []catalog.Root) []catalog.Root {
 	var out []catalog.Root
 	for _, r := range roots {
 		if len(r.Blobs) > 0 {
-			r.Digest = ""
+			r.Manifest = ""
 			out = append(out, r)
 		}
 	}

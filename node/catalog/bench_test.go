@@ -27,7 +27,7 @@ func BenchmarkList(b *testing.B) {
 		}
 		index := d.index(entries...)
 		if i%2 == 0 {
-			names.Roots = append(names.Roots, Root{Name: fmt.Sprintf("%s/team/app:%d", registry, i), Source: "pull", Digest: index.Digest})
+			names.Roots = append(names.Roots, Root{Name: fmt.Sprintf("%s/team/app:%d", registry, i), Source: "pull", Manifest: name(index.Digest)})
 		}
 	}
 	b.ReportAllocs()

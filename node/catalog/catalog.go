@@ -19,15 +19,16 @@ type Root struct {
 	Name   string // REGISTRY/REPOSITORY, with :TAG or @DIGEST
 	Source string // where the name is from: pin, preheat, pull or digest
 	Until  time.Time
-	Digest digest.Digest // of the manifest or index; "" = unknown
+	// Manifest is the name in the store of the manifest or index, "" if it is unknown.
+	Manifest digest.Digest
 	// Blobs lists blobs of the image by their names in the store. If Only is set, no other blobs
 	// are counted, even if the manifests name more.
 	Blobs []digest.Digest
 	Only  bool
-	// Registry is the registry of a private image, which only logged-in clients can pull, else "".
-	// The blobs of a private image may have private names in the store.
-	Registry string
-	// Documents are manifests that are not in the store. Several roots may share the map.
+	// Private says that only clients with credentials can pull the image.
+	Private bool
+	// Documents are manifests that are not in the store, by the names that they would have there.
+	// Several roots may share the map.
 	Documents map[digest.Digest][]byte
 }
 
@@ -81,7 +82,7 @@ type Rest struct {
 // Blob is one blob in the store.
 type Blob struct {
 	Digest digest.Digest `json:"digest"` // of its content
-	// in the store; differs from the digest for private blobs and files
+	// in the store; tells the copies of several registries apart
 	Name      digest.Digest `json:"name"`
 	Private   bool          `json:"private"`
 	Size      int64         `json:"size"`

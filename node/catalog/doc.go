@@ -1,6 +1,6 @@
 // Package catalog lists the images and files in the store by the names that people know.
 //
-// A blob has no name of its own. Names come from roots ([Root]): pins, preheats, and tags that
+// People know no blob by a name. Names come from roots ([Root]): pins, preheats, and tags that
 // clients pulled. A root leads to a manifest or index, an index to its manifests, and a manifest
 // to its configuration and layers. Manifests that no root leads to are listed by digest. Blobs
 // that no manifest names are only counted.
@@ -22,11 +22,11 @@
 // not mark a blob as used. It reads at most maxRead bytes, for at most maxTime, and remembers at
 // most maxParts digests. If a limit is reached, names are missing and [Catalog].Partial is set.
 //
-// # Private images
+// # Registries and private images
 //
-// Manifests and layers of private images have private names in the store, so only a root with their
-// registry finds them. A root may also bring manifests that are in memory (Root.Documents). The
-// caller decides who may see the names of private images.
+// The store has a copy of a blob for each registry. A manifest leads only to the copies of its own
+// registry (partName). A private manifest is listed only if a root leads to it, so the caller decides
+// who may see private images. A root may also bring manifests that are in memory (Root.Documents).
 //
 // Calls of List are independent of each other. The caller limits how many run at once.
 package catalog

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -29,7 +30,8 @@ type Names struct {
 	Roots []Root
 	// Spare are roots that are used only if no other root leads to their image.
 	Spare []Root
-	// Repositories has the REGISTRY/REPOSITORY from which a manifest was pulled by digest.
+	// Repositories has the REGISTRY/REPOSITORY from which a manifest was pulled by digest, by the
+	// manifest's name in the store.
 	Repositories map[digest.Digest]string
 	// Files has the URLs of files by their names in the store.
 	Files map[digest.Digest]string
@@ -56,7 +58,6 @@ type lister struct {
 	infos     []store.Info
 	index     map[digest.Digest]int32 // positions in infos
 	usages    []usage                 // same order as infos
-	scoped    bool                    // the store has private blobs
 	manifests map[digest.Digest]*manifest
 	reached   map[digest.Digest]bool // manifests that a root leads to
 	names     map[string]bool        // of the images so far
@@ -86,9 +87,6 @@ func newLister(ctx context.Context, st Store) *lister {
 	}
 	for i, info := range infos {
 		l.index[info.Digest] = int32(i)
-		if _, scoped := store.Content(info.Digest); scoped {
-			l.scoped = true
-		}
 	}
 	l.out = Catalog{Images: []Image{}, Files: []File{}, Blobs: []Blob{}}
 	return l
@@ -97,15 +95,14 @@ func newLister(ctx context.Context, st Store) *lister {
 // isManifest reports whether a blob is a manifest. Only manifests have a media type in the store.
 func isManifest(i store.Info) bool { return i.MediaType != "" && i.Complete && i.Size <= maxDocument }
 
-// manifest finds the manifest with digest d in r.Documents or in the store, and returns it parsed.
+// manifest finds the manifest with a name in r.Documents or in the store, and returns it parsed.
 // The result is nil if the manifest is in neither or cannot be parsed, or if a limit of List is
 // reached.
-func (l *lister) manifest(r *Root, d digest.Digest) *manifest {
-	if m, ok := l.manifests[d]; ok {
+func (l *lister) manifest(r *Root, name digest.Digest) *manifest {
+	if m, ok := l.manifests[name]; ok {
 		return m
 	}
-	data, brought := r.Documents[d]
-	name := l.storeName(r, d)
+	data, brought := r.Documents[name]
 	if i, ok := l.index[name]; !brought && ok && isManifest(l.infos[i]) {
 		data = l.readBlob(name, maxDocument)
 	}
@@ -117,21 +114,23 @@ func (l *lister) manifest(r *Root, d digest.Digest) *manifest {
 	if m != nil {
 		l.digests += m.digestCount()
 	}
-	l.manifests[d] = m
+	l.manifests[name] = m
 	return m
 }
 
-// storeName returns the name that a blob of a root has in the store. That is a private name if the
-// store has the blob only under that name, and otherwise d.
-func (l *lister) storeName(r *Root, d digest.Digest) digest.Digest {
-	if _, ok := l.index[d]; ok || r.Registry == "" || !l.scoped {
+// partName returns the name in the store of a blob that a manifest lists as d. manifest is the
+// manifest's own name. The list of a model has its small files by their names already.
+func partName(manifest, d digest.Digest) digest.Digest {
+	if store.IsFile(d) {
 		return d
 	}
-	name, err := store.Scoped(r.Registry, d)
-	if _, ok := l.index[name]; err != nil || !ok {
-		return d
-	}
-	return name
+	return cmp.Or(store.Sibling(manifest, d), d)
+}
+
+// digestOf returns the digest of the blob with a name in the store.
+func digestOf(name digest.Digest) digest.Digest {
+	d, _ := store.Content(name)
+	return d
 }
 
 // readBlob returns the content of a blob, or nil if it cannot be read or a limit of List is
@@ -152,15 +151,14 @@ func (l *lister) readBlob(name digest.Digest, most int64) []byte {
 	return data
 }
 
-// addUnreferenced adds images that no root leads to: the spare roots, and the remaining manifests
-// in the store. A manifest that belongs to an unreferenced index is not added separately.
+// addUnreferenced adds images that no root leads to: the spare roots, and the remaining public
+// manifests in the store. A manifest that belongs to an unreferenced index is not added separately.
 func (l *lister) addUnreferenced(spare []Root, repositories map[digest.Digest]string) {
 	for i, info := range l.infos {
-		_, private := store.Content(info.Digest) // without its registry, its layers cannot be found
-		if private || l.usages[i].images > 0 || !isManifest(info) {
+		if !info.Public || l.usages[i].images > 0 || !isManifest(info) {
 			continue
 		}
-		r := Root{Name: info.Digest.String(), Source: "digest", Digest: info.Digest}
+		r := Root{Name: digestOf(info.Digest).String(), Source: "digest", Manifest: info.Digest}
 		if in := repositories[info.Digest]; in != "" {
 			r.Name = in + "@" + r.Name
 		}
@@ -168,14 +166,14 @@ func (l *lister) addUnreferenced(spare []Root, repositories map[digest.Digest]st
 	}
 	inIndex := make(map[digest.Digest]bool)
 	for i := range spare {
-		if m := l.manifest(&spare[i], spare[i].Digest); m != nil {
+		if m := l.manifest(&spare[i], spare[i].Manifest); m != nil {
 			for _, c := range m.children {
-				inIndex[c.digest] = true
+				inIndex[partName(spare[i].Manifest, c.digest)] = true
 			}
 		}
 	}
 	for _, r := range spare {
-		if !inIndex[r.Digest] && !l.reached[r.Digest] && l.manifests[r.Digest] != nil {
+		if !inIndex[r.Manifest] && !l.reached[r.Manifest] && l.manifests[r.Manifest] != nil {
 			l.addImage(r)
 		}
 	}
@@ -185,9 +183,8 @@ func (l *lister) addUnreferenced(spare []Root, repositories map[digest.Digest]st
 // in urls.
 func (l *lister) addFiles(urls map[digest.Digest]string) {
 	for i, info := range l.infos {
-		content, _ := store.Content(info.Digest)
 		url, ok := urls[info.Digest]
-		if l.usages[i].images > 0 || !store.IsFile(content) && !ok {
+		if l.usages[i].images > 0 || !store.IsFile(info.Digest) && !ok {
 			continue
 		}
 		l.usages[i].kind, l.usages[i].of = KindFile, url
@@ -211,9 +208,9 @@ func (l *lister) summarise(blobs bool) {
 		if !blobs || i >= MaxBlobs {
 			continue
 		}
-		content, scoped := store.Content(info.Digest)
+		private := !info.Public && m.kind != KindFile // the server of a file is asked about each request
 		l.out.Blobs = append(l.out.Blobs, Blob{
-			Digest: content, Name: info.Digest, Private: scoped, Size: info.Size, Bytes: info.Have, Complete: info.Complete,
+			Digest: digestOf(info.Digest), Name: info.Digest, Private: private, Size: info.Size, Bytes: info.Have, Complete: info.Complete,
 			MediaType: info.MediaType, Pinned: info.Pinned, Kind: m.kind, Of: m.of, Images: m.images,
 		})
 	}
@@ -223,13 +220,13 @@ func (l *lister) summarise(blobs bool) {
 // lists it already under this name.
 func (l *lister) addImage(r Root) {
 	w := imageWalk{l: l, root: r, row: Image{
-		Image: r.Name, Digest: r.Digest.String(), Source: r.Source, Until: r.Until, Private: r.Registry != "", Platforms: []string{},
+		Image: r.Name, Digest: digestOf(r.Manifest).String(), Source: r.Source, Until: r.Until, Private: r.Private, Platforms: []string{},
 	}}
-	if l.names[r.Name] {
-		if i, ok := l.index[r.Digest]; !ok || l.usages[i].images > 0 {
+	if l.names[r.Name] && r.Name != w.row.Digest { // several registries may have an image without a name
+		if i, ok := l.index[r.Manifest]; !ok || l.usages[i].images > 0 {
 			return
 		}
-		w.row.Image += "@" + r.Digest.String() // a former image of the tag
+		w.row.Image += "@" + w.row.Digest // a former image of the tag
 	}
 	w.run()
 	if !w.found {

@@ -22,7 +22,9 @@ const registry = "r.example"
 // testStore is a store with images in it.
 type testStore struct {
 	*store.Store
-	t testing.TB
+	t        testing.TB
+	registry string // whose copies it stores
+	private  bool
 }
 
 func newTestStore(t testing.TB) testStore {
@@ -32,26 +34,45 @@ func newTestStore(t testing.TB) testStore {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close() })
-	return testStore{s, t}
+	return testStore{Store: s, t: t, registry: registry}
 }
 
-func (d testStore) put(name digest.Digest, mediaType string, data []byte) v1.Descriptor {
+// name returns the name in the store of a blob of the usual registry.
+func name(d digest.Digest) digest.Digest {
+	name, _ := store.Scoped(registry, d)
+	return name
+}
+
+func namesOf(blobs ...v1.Descriptor) (names []digest.Digest) {
+	for _, b := range blobs {
+		names = append(names, name(b.Digest))
+	}
+	return names
+}
+
+func (d testStore) put(mediaType string, data []byte) v1.Descriptor {
 	d.t.Helper()
-	if err := d.Put(name, mediaType, data); err != nil {
+	name, err := store.Scoped(d.registry, digest.FromBytes(data))
+	if err == nil {
+		err = d.Put(name, mediaType, data)
+	}
+	if err != nil {
 		d.t.Fatal(err)
+	}
+	if !d.private {
+		d.MarkPublic(name)
 	}
 	return descriptor(mediaType, data)
 }
 
 func (d testStore) blob(text string) v1.Descriptor {
 	d.t.Helper()
-	return d.put(digest.FromString(text), "", []byte(text))
+	return d.put("", []byte(text))
 }
 
 func (d testStore) document(mediaType string, v any) v1.Descriptor {
 	d.t.Helper()
-	data := marshal(d.t, v)
-	return d.put(digest.FromBytes(data), mediaType, data)
+	return d.put(mediaType, marshal(d.t, v))
 }
 
 func (d testStore) image(config v1.Descriptor, layers ...v1.Descriptor) v1.Descriptor {
@@ -133,9 +154,9 @@ func TestImagesByTag(t *testing.T) {
 	index := d.index(forPlatform(amd, "linux", "amd64", ""), forPlatform(missingBlob("arm"), "linux", "arm64", "v8"), forPlatform(attestation, "unknown", "unknown", ""))
 	single := d.image(d.blob(`{"os":"linux","architecture":"arm64","variant":"v8"}`), base)
 	c := d.list(Names{Blobs: true, Roots: []Root{
-		{Name: "r.example/app:1", Source: "pull", Digest: index.Digest},
-		{Name: "r.example/arm:1", Source: "pull", Digest: single.Digest},
-		{Name: "r.example/evicted:1", Source: "pull", Digest: missingBlob("manifest").Digest},
+		{Name: "r.example/app:1", Source: "pull", Manifest: name(index.Digest)},
+		{Name: "r.example/arm:1", Source: "pull", Manifest: name(single.Digest)},
+		{Name: "r.example/evicted:1", Source: "pull", Manifest: name(missingBlob("manifest").Digest)},
 	}})
 	checkRows(t, c, "r.example/app:1 [linux/amd64] 8/9 pull", "r.example/arm:1 [linux/arm64] 3/3 pull")
 	if c.Unnamed != (Rest{}) || c.Partial || c.LeftOut != 0 {
@@ -148,7 +169,7 @@ func TestImagesByTag(t *testing.T) {
 		single.Digest: {Kind: KindManifest, Of: "r.example/arm:1", Images: 1},
 		missingBlob(`{"os":"linux","architecture":"arm64","variant":"v8"}`).Digest: {Kind: KindConfig, Of: "r.example/arm:1", Images: 1},
 	} {
-		if b := c.blob(t, blob); b.Kind != want.Kind || b.Of != want.Of || b.Images != want.Images {
+		if b := c.blob(t, name(blob)); b.Digest != blob || b.Private || b.Kind != want.Kind || b.Of != want.Of || b.Images != want.Images {
 			t.Errorf("%+v, want %+v", b, want)
 		}
 	}
@@ -164,9 +185,9 @@ func TestUntaggedImages(t *testing.T) {
 	amd := d.image(d.blob("c1"), d.blob("l1"))
 	index := d.index(forPlatform(amd, "linux", "amd64", ""), forPlatform(missingBlob("arm"), "linux", "arm64", ""))
 	lone := d.image(d.blob("c2"), d.blob("l2"), missingBlob("l3"))
-	d.put(digest.FromString("[]"), v1.MediaTypeImageManifest, []byte("[]"))
+	d.put(v1.MediaTypeImageManifest, []byte("[]"))
 	d.blob("of nothing")
-	c := d.list(Names{Repositories: map[digest.Digest]string{lone.Digest: "r.example/lone", amd.Digest: "r.example/amd"}})
+	c := d.list(Names{Repositories: map[digest.Digest]string{name(lone.Digest): "r.example/lone", name(amd.Digest): "r.example/amd"}})
 	want := []string{
 		fmt.Sprintf("r.example/lone@%s [] 3/4 digest", lone.Digest),
 		fmt.Sprintf("%s [linux/amd64] 4/4 digest", index.Digest),
@@ -186,11 +207,11 @@ func TestMovedTag(t *testing.T) {
 	d := newTestStore(t)
 	before := d.image(d.blob("c1"), d.blob("l1"))
 	now := d.image(d.blob("c2"), d.blob("l2"))
-	pinned := []digest.Digest{now.Digest, missingBlob("c2").Digest, missingBlob("l2").Digest}
+	pinned := namesOf(now, missingBlob("c2"), missingBlob("l2"))
 	c := d.list(Names{Roots: []Root{
 		{Name: "r.example/a:1", Source: "pin", Blobs: pinned, Only: true},
-		{Name: "r.example/a:1", Source: "pull", Digest: now.Digest},
-		{Name: "r.example/a:1", Source: "preheat", Digest: before.Digest},
+		{Name: "r.example/a:1", Source: "pull", Manifest: name(now.Digest)},
+		{Name: "r.example/a:1", Source: "preheat", Manifest: name(before.Digest)},
 	}})
 	checkRows(t, c, "r.example/a:1 [] 3/3 pin", "r.example/a:1@"+before.Digest.String()+" [] 3/3 preheat")
 }
@@ -203,41 +224,72 @@ func TestPinOfOnePlatform(t *testing.T) {
 	index := d.index(forPlatform(amd, "linux", "amd64", ""), forPlatform(arm, "linux", "arm64", ""))
 	c := d.list(Names{Roots: []Root{{
 		Name: "r.example/a:1", Source: "pin", Only: true,
-		Blobs: []digest.Digest{index.Digest, amd.Digest, missingBlob("c1").Digest, missingBlob("l1").Digest, missingBlob("not yet").Digest},
+		Blobs: namesOf(index, amd, missingBlob("c1"), missingBlob("l1"), missingBlob("not yet")),
 	}}})
 	checkRows(t, c, "r.example/a:1 [linux/amd64] 4/5 pin", arm.Digest.String()+" [] 3/3 digest")
 }
 
-// The catalog finds the layers of a private image, which have private names in the store, with the
-// help of manifests that are only in memory. Without those manifests the layers belong to no known
-// image.
+// The catalog finds the layers of a private image with the help of manifests that are only in memory.
+// Without a root, neither those layers nor a stored private manifest belong to a known image.
 func TestPrivateImage(t *testing.T) {
 	d := newTestStore(t)
 	config := `{"os":"linux","architecture":"amd64"}`
-	for _, text := range []string{config, "l1"} {
-		name, err := store.Scoped(registry, digest.FromString(text))
-		if err != nil {
-			t.Fatal(err)
-		}
-		d.put(name, "", []byte(text))
-	}
-	manifest := marshal(t, imageOf(missingBlob(config), missingBlob("l1"), d.blob("public")))
+	public := d.blob("public")
+	d.private = true
+	layer := d.blob("l1")
+	manifest := marshal(t, imageOf(d.blob(config), layer, public))
 	index := marshal(t, v1.Index{Manifests: []v1.Descriptor{descriptor("", manifest), missingBlob("other")}})
-	documents := map[digest.Digest][]byte{digest.FromBytes(manifest): manifest, digest.FromBytes(index): index}
-	tag := Root{Name: "r.example/p:1", Source: "pull", Digest: digest.FromBytes(index), Registry: registry, Documents: documents}
-	spare := Root{Name: "r.example/p@1", Source: "digest", Digest: digest.FromBytes(manifest), Registry: registry, Documents: documents}
-	c := d.list(Names{Roots: []Root{tag}, Spare: []Root{spare}})
+	documents := map[digest.Digest][]byte{name(digest.FromBytes(manifest)): manifest, name(digest.FromBytes(index)): index}
+	tag := Root{Name: "r.example/p:1", Source: "pull", Manifest: name(digest.FromBytes(index)), Private: true, Documents: documents}
+	spare := Root{Name: "r.example/p@1", Source: "digest", Manifest: name(digest.FromBytes(manifest)), Private: true, Documents: documents}
+	c := d.list(Names{Roots: []Root{tag}, Spare: []Root{spare}, Blobs: true})
 	checkRows(t, c, "r.example/p:1 [linux/amd64] 3/3 pull")
-	if !c.Images[0].Private {
-		t.Error("not marked as private")
+	if !c.Images[0].Private || !c.blob(t, name(layer.Digest)).Private || c.blob(t, name(public.Digest)).Private {
+		t.Errorf("the wrong ones are private: %+v", c)
 	}
 	both := spare
-	both.Digest = digest.FromBytes(index)
+	both.Manifest = tag.Manifest
 	checkRows(t, d.list(Names{Spare: []Root{spare, both}}), "r.example/p@1 [linux/amd64] 3/3 digest")
-	tag.Registry = "other.example"
-	checkRows(t, d.list(Names{Roots: []Root{tag}}), "r.example/p:1 [] 1/3 pull")
-	if c := d.list(Names{}); c.Unnamed.Blobs != 3 {
-		t.Errorf("%+v", c.Unnamed)
+	d.put(v1.MediaTypeImageManifest, manifest)
+	if c := d.list(Names{}); len(c.Images) > 0 || c.Unnamed.Blobs != 4 {
+		t.Errorf("%+v", c)
+	}
+}
+
+// Two registries have the same image. Each copy of its manifest counts only the layers of its own
+// registry, with a root and without.
+func TestImageOfTwoRegistries(t *testing.T) {
+	d := newTestStore(t)
+	image := d.image(d.blob("config"), d.blob("layer"))
+	d.registry = "other.example"
+	d.image(d.blob("config"), missingBlob("layer"))
+	byDigest := image.Digest.String()
+	roots := []Root{{Name: "r.example/a:1", Source: "pull", Manifest: name(image.Digest)}}
+	checkRows(t, d.list(Names{Roots: roots}), "r.example/a:1 [] 3/3 pull", byDigest+" [] 2/3 digest")
+	rows := d.list(Names{}).rows()
+	if slices.Sort(rows); !slices.Equal(rows, []string{byDigest + " [] 2/3 digest", byDigest + " [] 3/3 digest"}) {
+		t.Errorf("without a root: %q", rows)
+	}
+	own, shared, err := BlobsOf(t.Context(), d, Names{Roots: roots}, "r.example/a:1")
+	if err != nil || len(own) != 3 || shared != 0 {
+		t.Errorf("%d blobs of its own, %d shared, %v", len(own), shared, err)
+	}
+}
+
+// The list of a model has large files by their digests, and small ones by their names in the store.
+func TestModelWithSmallFiles(t *testing.T) {
+	d := newTestStore(t)
+	small := v1.Descriptor{Digest: store.File([]byte("small")), Size: 1}
+	p, err := d.Begin(small.Digest, 1, 1<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	list := d.document(v1.MediaTypeImageManifest, v1.Manifest{Layers: []v1.Descriptor{d.blob("weights"), small}})
+	c := d.list(Names{Roots: []Root{{Name: "hf://a/b@main", Source: "pull", Manifest: name(list.Digest)}}})
+	checkRows(t, c, "hf://a/b@main [] 2/3 pull")
+	if len(c.Files) > 0 {
+		t.Errorf("listed as plain files: %+v", c.Files)
 	}
 }
 
@@ -245,20 +297,21 @@ func TestPrivateImage(t *testing.T) {
 // recognised only by its URL.
 func TestPlainFiles(t *testing.T) {
 	d := newTestStore(t)
-	name := store.File([]byte("a"))
-	p, err := d.Begin(name, 1, 1<<20)
+	d.private = true // files have no public mark
+	file := store.File([]byte("a"))
+	p, err := d.Begin(file, 1, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	byDigest := d.blob("whole")
-	c := d.list(Names{Blobs: true, Files: map[digest.Digest]string{byDigest.Digest: "https://f.example/b"}})
-	want := []File{{Name: byDigest.Digest, URL: "https://f.example/b", Size: 5, Bytes: 5}, {Name: name, Size: 1}}
+	byDigest := name(d.blob("whole").Digest)
+	c := d.list(Names{Blobs: true, Files: map[digest.Digest]string{byDigest: "https://f.example/b"}})
+	want := []File{{Name: byDigest, URL: "https://f.example/b", Size: 5, Bytes: 5}, {Name: file, Size: 1}}
 	slices.SortFunc(want, func(a, b File) int { return strings.Compare(a.Name.String(), b.Name.String()) })
 	if !slices.Equal(c.Files, want) || c.Unnamed.Blobs != 0 {
 		t.Errorf("%+v", c)
 	}
-	if b := c.blob(t, name); b.Kind != KindFile {
+	if b := c.blob(t, file); b.Kind != KindFile || b.Private {
 		t.Errorf("%+v", b)
 	}
 }

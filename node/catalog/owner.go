@@ -12,19 +12,19 @@ import (
 // maxOwnerReads is the most manifests that Owner reads for one blob.
 const maxOwnerReads = 64
 
-// Owner returns the name of the first root that has a blob, "" if none does. content is the blob's
-// digest, and name is its name in the store.
-func Owner(st Store, roots []Root, content, name digest.Digest) string {
+// Owner returns the name of the first root that has a blob, "" if none does. name is the blob's
+// name in the store.
+func Owner(st Store, roots []Root, name digest.Digest) string {
 	reads := 0
 	for _, r := range roots {
-		if slices.Contains(r.Blobs, name) || r.Digest != "" && hasBlob(st, &r, r.Digest, content, 0, &reads) {
+		if slices.Contains(r.Blobs, name) || r.Manifest != "" && hasBlob(st, &r, r.Manifest, name, 0, &reads) {
 			return r.Name
 		}
 	}
 	return ""
 }
 
-// hasBlob reports whether the manifest with digest d names a blob, also through other manifests.
+// hasBlob reports whether the manifest with the name d lists a blob, also through other manifests.
 // It counts what it reads in reads.
 func hasBlob(st Store, r *Root, d, blob digest.Digest, depth int, reads *int) bool {
 	if *reads >= maxOwnerReads || depth > maxDepth {
@@ -34,9 +34,6 @@ func hasBlob(st Store, r *Root, d, blob digest.Digest, depth int, reads *int) bo
 	if data == nil {
 		var err error
 		data, err = st.Data(d, maxDocument)
-		if private, invalid := store.Scoped(r.Registry, d); err != nil && invalid == nil {
-			data, err = st.Data(private, maxDocument)
-		}
 		if err != nil {
 			return false
 		}
@@ -46,10 +43,11 @@ func hasBlob(st Store, r *Root, d, blob digest.Digest, depth int, reads *int) bo
 	if m == nil {
 		return false
 	}
-	if m.config == blob || slices.Contains(m.layers, blob) {
+	isBlob := func(part digest.Digest) bool { return partName(d, part) == blob }
+	if isBlob(m.config) || slices.ContainsFunc(m.layers, isBlob) {
 		return true
 	}
-	return slices.ContainsFunc(m.children, func(c child) bool { return hasBlob(st, r, c.digest, blob, depth+1, reads) })
+	return slices.ContainsFunc(m.children, func(c child) bool { return hasBlob(st, r, partName(d, c.digest), blob, depth+1, reads) })
 }
 
 // Part is a blob of an image.

@@ -6,7 +6,7 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// imageWalk counts the blobs of the image that one root names.
+// imageWalk counts the blobs of the image that one root names. Its methods take names in the store.
 type imageWalk struct {
 	l       *lister
 	root    Root
@@ -25,8 +25,8 @@ func (w *imageWalk) run() {
 			w.only[d] = true
 		}
 	}
-	if w.root.Digest != "" {
-		w.visit(w.root.Digest, "", 0)
+	if w.root.Manifest != "" {
+		w.visit(w.root.Manifest, "", 0)
 	}
 	for _, d := range w.root.Blobs {
 		if i, ok := w.l.index[d]; ok && isManifest(w.l.infos[i]) {
@@ -37,7 +37,7 @@ func (w *imageWalk) run() {
 	}
 }
 
-// visit counts the manifest with digest d and all blobs that it names, also through other
+// visit counts the manifest with the name d and all blobs that it names, also through other
 // manifests. platform is the platform of the manifest according to the index that names it, "" if
 // unknown.
 func (w *imageWalk) visit(d digest.Digest, platform string, depth int) {
@@ -56,16 +56,17 @@ func (w *imageWalk) visit(d digest.Digest, platform string, depth int) {
 		w.countManifest(d, KindManifest)
 	}
 	for _, c := range m.children {
-		if w.canRead(c.digest) {
-			w.visit(c.digest, c.platform, depth+1)
+		if name := partName(d, c.digest); w.canRead(name) {
+			w.visit(name, c.platform, depth+1)
 		}
 	}
 	if m.config != "" {
-		name := w.countBlob(m.config, KindConfig)
+		name := partName(d, m.config)
+		w.countBlob(name, KindConfig)
 		w.addPlatform(platform, name)
 	}
 	for _, layer := range m.layers {
-		w.countBlob(layer, KindLayer)
+		w.countBlob(partName(d, layer), KindLayer)
 	}
 }
 
@@ -73,14 +74,14 @@ func (w *imageWalk) visit(d digest.Digest, platform string, depth int) {
 // does not have the manifest, it is not counted as missing, because a preheat leaves no private
 // manifests on other nodes.
 func (w *imageWalk) countManifest(d digest.Digest, kind string) {
-	if _, ok := w.l.index[w.storeName(d)]; ok || w.root.Registry == "" {
+	if _, ok := w.l.index[d]; ok || !w.root.Private {
 		w.countBlob(d, kind)
 	}
 }
 
 // canRead reports whether the content of a manifest is in the store or among the root's Documents.
 func (w *imageWalk) canRead(d digest.Digest) bool {
-	i, ok := w.l.index[w.storeName(d)]
+	i, ok := w.l.index[d]
 	return ok && w.l.infos[i].Complete || w.root.Documents[d] != nil
 }
 
@@ -95,12 +96,10 @@ func (w *imageWalk) addPlatform(platform string, config digest.Digest) {
 	}
 }
 
-// countBlob counts a blob of the image as present or missing, unless it was counted before. It
-// returns the blob's name in the store.
-func (w *imageWalk) countBlob(d digest.Digest, kind string) digest.Digest {
-	name := w.storeName(d)
+// countBlob counts a blob of the image as present or missing, unless it was counted before.
+func (w *imageWalk) countBlob(name digest.Digest, kind string) {
 	if w.only != nil && !w.only[name] {
-		return name
+		return
 	}
 	i, ok := w.l.index[name]
 	if !ok {
@@ -109,7 +108,7 @@ func (w *imageWalk) countBlob(d digest.Digest, kind string) digest.Digest {
 			w.row.Blobs++
 			w.row.Missing++
 		}
-		return name
+		return
 	}
 	mark := &w.l.usages[i]
 	if kind != "" {
@@ -117,7 +116,7 @@ func (w *imageWalk) countBlob(d digest.Digest, kind string) digest.Digest {
 	}
 	row := len(w.l.out.Images) + 1
 	if mark.lastImage == row {
-		return name
+		return
 	}
 	mark.lastImage, w.found = row, true
 	if w.row.Image == w.l.wanted {
@@ -132,7 +131,4 @@ func (w *imageWalk) countBlob(d digest.Digest, kind string) digest.Digest {
 	} else {
 		w.row.Missing++
 	}
-	return name
 }
-
-func (w *imageWalk) storeName(d digest.Digest) digest.Digest { return w.l.storeName(&w.root, d) }
