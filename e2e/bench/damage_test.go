@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"path"
-	"path/filepath"
 	"testing"
 
 	"github.com/opencontainers/go-digest"
@@ -101,7 +100,7 @@ func (v victim) digest() digest.Digest { return digest.Digest(path.Base(v.path))
 func (v victim) flipper(n *harness.Node) (flip func()) {
 	var f *os.File
 	testkit.Eventually(v.t, "the blob to be stored", func() bool {
-		f, _ = os.OpenFile(filepath.Join(n.Dir, "blobs", "blobs", "sha256", v.digest().Encoded()), os.O_RDWR, 0)
+		f, _ = os.OpenFile(n.BlobFile(v.digest()), os.O_RDWR, 0)
 		return f != nil
 	})
 	defer f.Close()

@@ -69,7 +69,7 @@ func (l largeMesh) startHost() {
 	const blobs = 250
 	b, most := l.b, 0
 	harness.Must(b, os.RemoveAll(filepath.Join(l.host.Dir, "blobs"))) // reading them would count as traffic
-	harness.Must(b, os.MkdirAll(filepath.Join(l.host.Dir, "blobs", "blobs", "sha256"), 0o700))
+	harness.Must(b, os.MkdirAll(filepath.Join(l.host.Dir, "blobs", "blobs", "sha512"), 0o700))
 	plantBlobs(b, l.host, blobs)
 	l.host.Start(b)
 	id := l.host.Peer(b).ID

@@ -153,7 +153,7 @@ func plantBlobs(t testing.TB, n *harness.Node, count int) {
 	t.Helper()
 	for i := range count {
 		data := madeUpBlob(n.Name, i)
-		harness.Must(t, os.WriteFile(filepath.Join(n.Dir, "blobs", "blobs", "sha256", digest.FromBytes(data).Encoded()), data, 0o600))
+		harness.Must(t, os.WriteFile(n.BlobFile(digest.FromBytes(data)), data, 0o600))
 	}
 }
 

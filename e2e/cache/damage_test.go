@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/meshd-project/meshd/e2e/harness"
@@ -37,7 +36,7 @@ func TestDamageToArrivingFileReachesNoClient(t *testing.T) {
 			b := m.Registry.PushBlob(t, "library/damaged", int64(70+i), size)
 			harness.Must(t, peer.PullBlob(b))
 			readRange(t, b)
-			f, err := os.OpenFile(filepath.Join(n.Dir, "blobs", "partial", "sha256", b.Hash.Hex), os.O_WRONLY, 0)
+			f, err := os.OpenFile(n.PartialFile(b.Hash), os.O_WRONLY, 0)
 			harness.Must(t, err)
 			_, err = f.WriteAt([]byte{^b.Data[at]}, at)
 			harness.Must(t, err)
@@ -45,7 +44,7 @@ func TestDamageToArrivingFileReachesNoClient(t *testing.T) {
 
 			row.first(t, b)
 			harness.Must(t, n.PullBlob(b))
-			complete := filepath.Join(n.Dir, "blobs", "blobs", "sha256", b.Hash.Hex)
+			complete := n.BlobFile(b.Hash)
 			testkit.Eventually(t, "the complete blob", func() bool { _, err := os.Stat(complete); return err == nil })
 			harness.Must(t, harness.CheckFile(complete, b.Hash))
 		})

@@ -50,7 +50,7 @@ func checkFullDiskReported(t testing.TB, n *harness.Node, streamed int64) {
 		t.Error("the log does not report the full disk")
 	}
 	for name := range n.Files(t) {
-		if filepath.Base(filepath.Dir(name)) == "sha256" && filepath.Base(filepath.Dir(filepath.Dir(name))) == "blobs" {
+		if strings.HasPrefix(name, filepath.Join(n.Dir, "blobs", "blobs")) {
 			t.Errorf("%s is stored as a complete blob", name)
 		}
 	}
@@ -208,10 +208,8 @@ func TestPullSurvivesFullDisk(t *testing.T) {
 		t.Errorf("%d bytes were fetched again: the part on disk was not used", more.Network())
 	}
 	small.WaitFor(t, "the blob on disk", time.Minute, func() error {
-		for name, n := range small.Files(t) {
-			if strings.HasSuffix(name, b.Hash.Hex) && n == size && strings.Contains(name, "/blobs/sha256/") {
-				return nil
-			}
+		if small.Files(t)[small.BlobFile(b.Hash)] == size {
+			return nil
 		}
 		return errors.New("it is not in the store")
 	})

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -57,7 +56,7 @@ func TestRangesLeaveOtherImagesInTheCache(t *testing.T) {
 	harness.Must(t, n.PullBlob(old))
 	testkit.Eventually(t, "the end of the pull", func() bool { return n.Status(t).Pulls.N == 0 })
 	readRanges(t, n, big, 0, 25*harness.MiB-100)
-	info, err := os.Stat(filepath.Join(n.Dir, "blobs", "partial", "sha256", big.Hash.Hex))
+	info, err := os.Stat(n.PartialFile(big.Hash))
 	harness.Must(t, err)
 	if room := info.Sys().(*syscall.Stat_t).Blocks * 512; room > 4*piece {
 		t.Errorf("two pieces take %d bytes of the disk", room)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -88,10 +87,8 @@ func TestCorruptBlobIsNotServed(t *testing.T) {
 			if !strings.Contains(log, b.Hash.String()) || !strings.Contains(log, harness.RegistryHost) {
 				t.Errorf("the log does not name %s and %s", harness.RegistryHost, b.Hash)
 			}
-			for path, size := range n.Files(t) {
-				if filepath.Base(path) == b.Hash.Hex && size == row.size && harness.CheckFile(path, b.Hash) != nil && !strings.Contains(path, "partial") {
-					t.Errorf("the corrupt blob is stored: %s", path)
-				}
+			if path := n.BlobFile(b.Hash); n.Files(t)[path] == row.size && harness.CheckFile(path, b.Hash) != nil {
+				t.Errorf("the corrupt blob is stored: %s", path)
 			}
 			m.Registry.Proxy.SetBehaviour(harness.Behaviour{})
 			n.WaitFor(t, "a correct blob", 90*time.Second, func() error {

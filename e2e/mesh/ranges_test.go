@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -91,7 +90,7 @@ func TestOnlyAnOpenRangeFetchesTheWholeBlob(t *testing.T) {
 		t.Errorf("two ranges of %d bytes: the registry has sent %d, the seed has fetched %d", part, sent, atSeed)
 	}
 	read(fmt.Sprint(size/2, "-"), b.Data[size/2:])
-	complete := filepath.Join(n.Dir, "blobs", "blobs", "sha256", b.Hash.Hex)
+	complete := n.BlobFile(b.Hash)
 	testkit.Eventually(t, "the complete blob", func() bool { _, err := os.Stat(complete); return err == nil })
 	harness.Must(t, harness.CheckFile(complete, b.Hash))
 	m.CheckCopies(t, size, 1)
