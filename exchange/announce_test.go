@@ -30,7 +30,7 @@ func (g *fakeGossip) Holders(digest.Digest) []peer.ID { return nil }
 func (g *fakeGossip) heard(d digest.Digest) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.Contains(g.held, d)
+	return slices.Contains(g.held, nameOf(d))
 }
 
 // A restarted node announces its blobs within seconds after it has met a peer, and not before.
@@ -40,7 +40,7 @@ func TestRestartedHolderAnnouncesSoon(t *testing.T) {
 		g := &fakeGossip{}
 		hosts, ports := simulated(t, 2)
 		a := startNode(t, nodeConfig{host: hosts[0], port: ports.Listen("a"), gossip: g, edit: func(c *Config) { c.Reannounce = time.Hour }})
-		if err := a.st.Put(d, "", data); err != nil {
+		if err := a.st.Put(nameOf(d), "", data); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
@@ -62,17 +62,17 @@ func TestDHTHearsOfNewBlobLater(t *testing.T) {
 		hosts, ports := simulated(t, 1)
 		n := startNode(t, nodeConfig{host: hosts[0], port: ports.Listen("a"), gossip: g, find: p})
 		data, d := content(1<<20, 8)
-		if err := n.st.Put(d, "", data); err != nil {
+		if err := n.st.Put(nameOf(d), "", data); err != nil {
 			t.Fatal(err)
 		}
-		n.announce(d, true)
+		n.announce(nameOf(d), true)
 		for _, step := range []struct {
 			after time.Duration
 			told  bool
 		}{{provideDelay / 2, false}, {provideDelay, true}} {
 			time.Sleep(step.after)
 			told := false
-			_ = p.Find(t.Context(), d, func(found []peer.AddrInfo) { told = len(found) > 0 })
+			_ = p.Find(t.Context(), nameOf(d), func(found []peer.AddrInfo) { told = len(found) > 0 })
 			if !g.heard(d) || told != step.told {
 				t.Errorf("%v later: gossip %t, DHT %t, want true and %t", step.after, g.heard(d), told, step.told)
 			}

@@ -16,12 +16,14 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/dht/hosttest"
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/dataport"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
-	"github.com/opencontainers/go-digest"
+	"github.com/meshd-project/meshd/internal/blobid"
 )
 
 // sender is a member that has a blob and sends pieces of it as a test wants.
@@ -48,7 +50,7 @@ func startSender(t *testing.T, to *node, data []byte, edit func(*sender)) *sende
 	}
 	key := h.Peerstore().PrivKey(h.ID())
 	s := &sender{
-		notary: notary{key, swarm.PeerID(h.ID())}, data: data, d: digest.FromBytes(data), asked: make(chan int, 64),
+		notary: notary{key, swarm.PeerID(h.ID())}, data: data, d: nameOf(digest.FromBytes(data)), asked: make(chan int, 64),
 		until: int64(len(data)), resume: make(chan struct{}),
 	}
 	if edit != nil {
@@ -78,7 +80,7 @@ func startSender(t *testing.T, to *node, data []byte, edit func(*sender)) *sende
 }
 
 func (s *sender) serve(r *dataport.Request) {
-	if r.Digest != s.d { // from Port.Greet
+	if r.Digest != blobid.Of(s.d) { // from Port.Greet
 		r.Refuse(0, 0)
 		return
 	}
@@ -134,7 +136,7 @@ func startReceiver(t *testing.T, data []byte) *receiver {
 	t.Helper()
 	dir := t.TempDir()
 	n := startNode(t, nodeConfig{zone: "a", dir: dir})
-	r := &receiver{node: n, d: digest.FromBytes(data), data: data, dir: dir}
+	r := &receiver{node: n, d: nameOf(digest.FromBytes(data)), data: data, dir: dir}
 	r.pull = n.pulls.getOrStart(r.d)
 	if _, err := n.storage.openPartial(r.pull, swarm.OpenBlob{Size: int64(len(data))}); err != nil {
 		t.Fatal(err)
@@ -219,7 +221,7 @@ func TestBlocksArePassedOnAsTheyCome(t *testing.T) {
 	if _, err := io.ReadFull(reader, got); err != nil || !bytes.Equal(got, data[:len(got)]) {
 		t.Fatalf("a local reader: %v", err)
 	}
-	arriving, err := r.storage.openPiece(d, 0)
+	arriving, err := r.storage.openPiece(nameOf(d), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -368,7 +370,7 @@ func TestRelayOfWrongBlocksIsNotBlamed(t *testing.T) {
 	})
 	relay := startSender(t, next.node, data, func(s *sender) {
 		s.edit = func(p *dataport.Piece) {
-			arriving, err := r.storage.openPiece(d, 0)
+			arriving, err := r.storage.openPiece(nameOf(d), 0)
 			if err != nil {
 				t.Error(err)
 				return

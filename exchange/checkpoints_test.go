@@ -23,7 +23,7 @@ func TestCheckpointsFollowPieceOnlyOnRequest(t *testing.T) {
 			a.mustPull(want(d, int64(len(data))), data)
 			mesh(t, a, b)
 			b.mustPull(want(d, int64(len(data))), data)
-			stored := a.st.Checkpoints(d, 0)
+			stored := a.st.Checkpoints(nameOf(d), 0)
 			if (len(stored) == wire.CheckpointsSize) != store.UsesCheckpoints(swarm.MinPieceSize) {
 				t.Fatalf("the first node has noted %d bytes", len(stored))
 			}
@@ -34,7 +34,7 @@ func TestCheckpointsFollowPieceOnlyOnRequest(t *testing.T) {
 				}
 				var body []byte
 				testkit.Eventually(t, "a response with the piece", func() bool {
-					resp, err := a.port.Get(t.Context(), b.host.ID(), wire.PiecePath(d, 0), header)
+					resp, err := a.getPiece(t.Context(), b.host.ID(), d, 0, header)
 					if err != nil {
 						return false
 					}
@@ -113,7 +113,7 @@ func TestSenderIsJudgedByBytesNotCheckpoints(t *testing.T) {
 	data, d := content(2<<20, 66)
 	first := startNode(t, nodeConfig{zone: "a", origin: newOrigin(data)})
 	first.mustPull(want(d, int64(len(data))), data)
-	right := first.st.Checkpoints(d, 0)
+	right := first.st.Checkpoints(nameOf(d), 0)
 	honest := func(s *sender) { s.edit = func(*dataport.Piece) {} }
 	for name, row := range map[string]struct {
 		edit        func(*sender)

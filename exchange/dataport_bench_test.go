@@ -101,7 +101,7 @@ func piecesOf(n, from *node, d digest.Digest) planeSide {
 
 func dropPiece(n *node, from peer.ID, d digest.Digest, i swarm.PieceIndex, buf []byte) error {
 	for range 1000 {
-		resp, err := n.port.Get(context.Background(), from, wire.PiecePath(d, i), nil)
+		resp, err := n.getPiece(context.Background(), from, d, i, nil)
 		if err != nil {
 			return err
 		}

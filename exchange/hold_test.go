@@ -39,8 +39,8 @@ func TestRefusedCopyIsNoFaultOfTheDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	mesh(t, host, seed)
-	defer seed.st.ExpectCopy(b)()
-	if err := seed.Copy(t.Context(), host.host.ID(), Used{Digest: b, Size: 1 << 20}); !errors.Is(err, store.ErrNoSpareRoom) {
+	defer seed.st.ExpectCopy(nameOf(b))()
+	if err := seed.Copy(t.Context(), host.host.ID(), Used{Origin: testRef, Digest: b, Size: 1 << 20}); !errors.Is(err, store.ErrNoSpareRoom) {
 		t.Errorf("the copy: %v", err)
 	}
 	if _, kept := seed.Stat(testRepository, a); !kept || seed.storage.disk.err != nil {

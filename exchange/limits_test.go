@@ -24,11 +24,11 @@ func TestMaxUploads(t *testing.T) {
 	b := startNode(t, nodeConfig{zone: "a", edit: func(c *Config) { c.Swarm.AskAll = 1 }}) // else it also keeps a connection open
 	mesh(t, a, b)
 	limits.Upload.SetRate(64 << 10) // so that the first upload takes seconds
-	first, err := b.port.Get(t.Context(), a.self, wire.PiecePath(d, 0), nil)
+	first, err := b.getPiece(t.Context(), a.self, d, 0, nil)
 	if err != nil || first.StatusCode != http.StatusOK {
 		t.Fatalf("the first: %v, %v", first, err)
 	}
-	second, err := b.port.Get(t.Context(), a.self, wire.PiecePath(d, 1), nil)
+	second, err := b.getPiece(t.Context(), a.self, d, 1, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestMaxUploads(t *testing.T) {
 	}
 	_ = first.Body.Close()
 	testkit.Eventually(t, "the second request to be served", func() bool {
-		resp, err := b.port.Get(t.Context(), a.self, wire.PiecePath(d, 1), nil)
+		resp, err := b.getPiece(t.Context(), a.self, d, 1, nil)
 		if err != nil {
 			return false
 		}
@@ -116,7 +116,7 @@ func TestFullBuffersHoldUpNobody(t *testing.T) {
 	o.gate = nil
 	o.mu.Unlock()
 
-	a.mustPull(fetch.Request{Digest: peerDigest, Size: -1, From: fetch.Peers | fetch.Seeds}, atPeer)
+	a.mustPull(fetch.Request{Ref: testRepository, Digest: peerDigest, Size: -1, From: fetch.Peers | fetch.Seeds}, atPeer)
 	a.mustPull(want(originDigest, -1), atOrigin)
 	if blamed := a.Status().Quarantined; len(blamed) > 0 {
 		t.Errorf("quarantined: %+v", blamed)

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	mrand "math/rand/v2"
 	"net"
+	"net/http"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -27,6 +29,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/blobid"
 	"github.com/meshd-project/meshd/internal/fetch"
 )
 
@@ -321,6 +324,13 @@ func nameOf(d digest.Digest) digest.Digest { return storeName(want(d, -1)) }
 
 func want(d digest.Digest, size int64) fetch.Request {
 	return fetch.Request{Digest: d, Size: size, Ref: wire.RefOf(testRef), From: fetch.Mesh}
+}
+
+// getPiece requests a piece of a blob of testRef from a peer's data port. header may be nil.
+func (n *node) getPiece(ctx context.Context, from peer.ID, d digest.Digest, i swarm.PieceIndex, header http.Header) (*http.Response, error) {
+	all := http.Header{wire.HeaderProof: {blobid.Proof(nameOf(d), string(n.self))}}
+	maps.Copy(all, header)
+	return n.port.Get(ctx, from, wire.PiecePath(nameOf(d), i), all)
 }
 
 // pull reads a whole blob.

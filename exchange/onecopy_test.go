@@ -96,7 +96,7 @@ func TestHostWithoutRoomDoesNotWaitForOneWithoutOrigin(t *testing.T) {
 		defer cancel()
 		for _, n := range nodes[1:] {
 			fetches.Go(func() {
-				_ = n.Fetch(ctx, fetch.Request{Digest: d, Size: int64(len(data)), From: fetch.Peers | fetch.Seeds}, nil)
+				_ = n.Fetch(ctx, fetch.Request{Ref: testRepository, Digest: d, Size: int64(len(data)), From: fetch.Peers | fetch.Seeds}, nil)
 			})
 		}
 		nodes[0].mustPullSoon(want(d, int64(len(data))), data)

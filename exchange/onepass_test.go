@@ -41,7 +41,7 @@ func TestPiecesComeWithTheirStates(t *testing.T) {
 		for i, state := range statesOf(t, data) {
 			var got store.State
 			testkit.Eventually(t, "an answer with the piece", func() bool {
-				resp, err := to.port.Get(t.Context(), from.host.ID(), wire.PiecePath(d, swarm.PieceIndex(i)), nil)
+				resp, err := to.getPiece(t.Context(), from.host.ID(), d, swarm.PieceIndex(i), nil)
 				if err != nil {
 					return false
 				}
@@ -109,7 +109,7 @@ func TestArrivingPieceIsPassedOnWithItsState(t *testing.T) {
 	go func() { fetched <- r.fetch(t.Context(), from) }()
 	defer func() { close(from.resume); <-fetched }()
 	testkit.Eventually(t, "a block", func() bool { return r.here() == testBlock })
-	piece, err := r.storage.openPiece(d, 0)
+	piece, err := r.storage.openPiece(nameOf(d), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,14 +22,15 @@ func leavePartial(t *testing.T, a *node, d digest.Digest, data []byte, n int) {
 	t.Helper()
 	size := int64(len(data))
 	l := swarm.LayoutOf(size)
-	partial, err := a.st.Begin(d, size, l.PieceSize)
+	partial, err := a.st.Begin(nameOf(d), size, l.PieceSize)
 	if err != nil {
 		t.Fatal(err)
 	}
+	a.st.MarkPublic(nameOf(d))
 	for i := range n {
 		off, k := l.Span(swarm.PieceIndex(i))
 		sum := sha256.Sum256(data[off : off+k])
-		att, err := a.uploads.notary.attest(d, size, swarm.PieceIndex(i), sum)
+		att, err := a.uploads.notary.attest(nameOf(d), size, swarm.PieceIndex(i), sum)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,7 +56,7 @@ func TestPartialIsSharedAfterRestart(t *testing.T) {
 	pb.self = peer.AddrInfo{ID: b.host.ID(), Addrs: b.host.Addrs()}
 	leavePartial(t, a, d, data, 10)
 	mesh(t, a, b)
-	if got := <-pa.parts; got != d {
+	if got := <-pa.parts; got != nameOf(d) {
 		t.Errorf("announced a part of %s", got)
 	}
 	if st := a.Status(); len(st.Pulls) != 0 {
@@ -74,7 +75,7 @@ func TestPartialIsSharedAfterRestart(t *testing.T) {
 
 func (n *node) awaitIdle(t *testing.T, d digest.Digest) {
 	t.Helper()
-	testkit.Eventually(t, "the end of the pull", func() bool { info, _ := n.st.Stat(d); return n.pulls.get(d) == nil && !info.InUse })
+	testkit.Eventually(t, "the end of the pull", func() bool { info, _ := n.st.Stat(nameOf(d)); return n.pulls.get(nameOf(d)) == nil && !info.InUse })
 }
 
 // awaitSent waits until the origin has sent n bytes. A client gets a part of a piece before the rest
@@ -152,7 +153,7 @@ func TestPrivatePartsAreNotPublic(t *testing.T) {
 	}
 	a.awaitIdle(t, storeName(private))
 	for _, n := range []*node{a, b} {
-		if err := read(n, public); !errors.Is(err, errDenied) {
+		if err := read(n, public); !errors.Is(err, ErrNotPublic) {
 			t.Errorf("without credentials: %v", err)
 		}
 	}
@@ -171,7 +172,7 @@ func TestDamagedPartialIsNotServed(t *testing.T) {
 			a, b := startNode(t, nodeConfig{zone: "a", origin: o, dir: dir}), startNode(t, nodeConfig{zone: "a", origin: o})
 			mesh(t, a, b)
 			leavePartial(t, a, d, data, 2)
-			f, err := os.OpenFile(filepath.Join(dir, "partial", "sha256", d.Encoded()), os.O_WRONLY, 0)
+			f, err := os.OpenFile(filepath.Join(dir, "partial", "sha512", nameOf(d).Encoded()), os.O_WRONLY, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -207,7 +208,7 @@ func TestPartsDoNotPushOutTheCache(t *testing.T) {
 	}
 	defer h.Close()
 	a.pullPart(t, data, d, 7<<20, 10, true)
-	testkit.Eventually(t, "the piece on disk", func() bool { info, _ := a.st.Stat(d); return info.Have == swarm.MinPieceSize })
+	testkit.Eventually(t, "the piece on disk", func() bool { info, _ := a.st.Stat(nameOf(d)); return info.Have == swarm.MinPieceSize })
 	if u := a.st.Usage(); u.Bytes != 2<<20+swarm.MinPieceSize || a.Status().NotKept != nil {
 		t.Errorf("usage %+v, not kept: %+v", u, a.Status().NotKept)
 	}

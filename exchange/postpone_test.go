@@ -20,11 +20,11 @@ func TestPreheatWaitsForTheDiskAndClientDoesNot(t *testing.T) {
 				t.Fatal(err)
 			}
 			testkit.Eventually(t, "the commit", func() bool { _, ok := n.Stat(testRepository, d); return ok })
-			sidecar, err := os.Stat(filepath.Join(dir, "blobs", "sha256", d.Encoded()+".meta"))
+			sidecar, err := os.Stat(filepath.Join(dir, "blobs", "sha512", nameOf(d).Encoded()+".meta"))
 			if err != nil {
 				t.Fatal(err)
 			}
-			if synced := sidecar.Mode() == 0o600; synced != preheat { // see store/unsynced.go
+			if synced := sidecar.Mode().Perm() == 0o600; synced != preheat { // see store/unsynced.go
 				t.Errorf("synced: %v", synced)
 			}
 		})

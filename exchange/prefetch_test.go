@@ -155,7 +155,7 @@ func TestClientTakesPrefetchToTheForeground(t *testing.T) {
 	ctx, leave := context.WithCancel(t.Context())
 	wait := n.Prefetch(ctx, want(d, 8<<20))
 	n.awaitHave(2 << 20)
-	if c := n.pulls.get(d).users.class(); c != swarm.Background {
+	if c := n.pulls.get(nameOf(d)).users.class(); c != swarm.Background {
 		t.Errorf("class %d without a client", c)
 	}
 	h, err := n.Open(t.Context(), want(d, 8<<20))
@@ -163,7 +163,7 @@ func TestClientTakesPrefetchToTheForeground(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	if c := n.pulls.get(d).users.class(); c != swarm.Foreground {
+	if c := n.pulls.get(nameOf(d)).users.class(); c != swarm.Foreground {
 		t.Errorf("class %d with a client", c)
 	}
 	leave()

@@ -3,6 +3,7 @@ package exchange
 import (
 	"context"
 	"errors"
+	"net/http"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,8 @@ import (
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/blobid"
 	"github.com/meshd-project/meshd/internal/fetch"
 )
 
@@ -41,10 +44,10 @@ func TestPrivateBlobNeedsCredentials(t *testing.T) {
 	evil := private
 	evil.Registry = "evil.example"
 	for name, w := range map[string]fetch.Request{
-		"without credentials":                  {Digest: d, Size: -1, From: fetch.Peers | fetch.Seeds},
+		"without credentials":                  {Ref: testRepository, Digest: d, Size: -1, From: fetch.Peers | fetch.Seeds},
 		"as a blob of another registry":        {Digest: d, Size: -1, From: fetch.Mesh, Ref: evil.Ref},
 		"with credentials of another registry": {Digest: d, Size: -1, From: fetch.Mesh, Ref: evil.Ref, Authorization: "Basic other"},
-		"by its private name":                  want(id, -1),
+		"by its name":                          want(id, -1),
 	} {
 		for _, n := range []*node{a, b} {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -58,12 +61,7 @@ func TestPrivateBlobNeedsCredentials(t *testing.T) {
 		}
 	}
 	if _, err := a.Open(context.Background(), want(id, -1)); !errors.Is(err, ErrInvalidDigest) {
-		t.Errorf("by its private name: %v", err)
-	}
-	long := private
-	long.Digest = digest.SHA512.FromBytes(data)
-	if _, err := a.Open(context.Background(), long); !errors.Is(err, store.ErrUnsupported) {
-		t.Errorf("sha512: %v", err)
+		t.Errorf("by its name: %v", err)
 	}
 
 	o.mu.Lock()
@@ -80,6 +78,41 @@ func TestPrivateBlobNeedsCredentials(t *testing.T) {
 	}
 }
 
+func TestPiecesAreOnlyForPeersThatKnowTheName(t *testing.T) {
+	data, d := content(3<<20, 23)
+	holder, stranger := startNode(t, nodeConfig{origin: newOrigin(data)}), startNode(t, nodeConfig{})
+	mesh(t, holder, stranger)
+	holder.mustPull(want(d, -1), data)
+	id := blobid.Of(nameOf(d))
+	for about, row := range map[string]struct {
+		proof  string
+		status int
+	}{
+		"no proof":              {"", http.StatusNotFound},
+		"a proof from the id":   {blobid.Proof(id, string(stranger.self)), http.StatusNotFound},
+		"another node's proof":  {blobid.Proof(nameOf(d), string(holder.self)), http.StatusNotFound},
+		"a proof from the name": {blobid.Proof(nameOf(d), string(stranger.self)), http.StatusOK},
+	} {
+		resp, err := stranger.port.Get(t.Context(), holder.self, wire.PiecePath(id, 0), http.Header{wire.HeaderProof: {row.proof}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+		if resp.StatusCode != row.status {
+			t.Errorf("%s: status %d, want %d", about, resp.StatusCode, row.status)
+		}
+	}
+}
+
+func TestPeersShareBlobWithSHA512Digest(t *testing.T) {
+	data, _ := content(3<<20, 24)
+	o, d := newOrigin(), digest.SHA512.FromBytes(data)
+	o.blobs[d] = data
+	seed, host := startNode(t, nodeConfig{origin: o, seed: true}), startNode(t, nodeConfig{})
+	mesh(t, seed, host)
+	host.mustPull(want(d, int64(len(data))), data)
+}
+
 func TestContentAt(t *testing.T) {
 	_, d := content(10, 1)
 	id, err := store.Scoped(testRef.Registry, d)
@@ -92,10 +125,10 @@ func TestContentAt(t *testing.T) {
 		d, want digest.Digest
 		origin  string
 	}{
-		{"public", d, d, testRef.Registry},
-		{"public sha512", long, long, testRef.Registry},
-		{"private", id, d, testRef.Registry},
-		{"private of another registry", id, "", "evil.example"},
+		{"a bare digest", d, "", testRef.Registry},
+		{"sha256", id, d, testRef.Registry},
+		{"sha512", nameOf(long), long, testRef.Registry},
+		{"of another registry", id, "", "evil.example"},
 	} {
 		got, err := contentAt(c.d, swarm.OriginRef{Registry: c.origin, Repository: "a"})
 		if got != c.want || (err == nil) != (c.want != "") {

@@ -85,7 +85,7 @@ func TestOpenRefuses(t *testing.T) {
 		"too large":       {want(d, swarm.MaxBlobSize+1), ErrTooLarge},
 		"404":             {want(d, -1), errNotFoundAtOrigin},
 		"404, size known": {want(d, 10), errNotFoundAtOrigin},
-		"no origin":       {fetch.Request{Digest: digest.FromString("y"), Size: -1, From: fetch.Peers | fetch.Seeds}, ErrNoProvider},
+		"no origin":       {fetch.Request{Ref: testRepository, Digest: digest.FromString("y"), Size: -1, From: fetch.Peers | fetch.Seeds}, ErrNoProvider},
 	} {
 		t.Run(name, func(t *testing.T) {
 			patience := time.Minute
@@ -247,7 +247,7 @@ func TestCorruptOrigin(t *testing.T) {
 			if !errors.As(err, &corrupt) {
 				t.Fatalf("got %d bytes, %v", len(got), err)
 			}
-			if corrupt.Digest != d || corrupt.Origin != testRef {
+			if corrupt.Digest != nameOf(d) || corrupt.Origin != testRef {
 				t.Errorf("names %+v", corrupt)
 			}
 			if len(got) >= size {
@@ -287,7 +287,7 @@ func joinTwo(t *testing.T, n *node, bad, good fetch.Request, o *fakeOrigin) (got
 	testkit.Eventually(t, "a fetch from the bad origin", func() bool { return o.requests.Load() > 0 })
 	wg.Go(func() { got[1], errs[1] = n.pull(good) })
 	testkit.Eventually(t, "both clients to join", func() bool {
-		p := n.pulls.get(bad.Digest)
+		p := n.pulls.get(nameOf(bad.Digest))
 		p.origins.mu.Lock()
 		defer p.origins.mu.Unlock()
 		return len(p.origins.credentials) == 2
@@ -311,7 +311,7 @@ func TestFailedOriginIsReplaced(t *testing.T) {
 			bad.gate = make(chan struct{})
 			spoil(bad)
 			w := want(d, int64(len(data)))
-			w.Ref = oci.Ref{Registry: "bad.test", Repository: "x"}
+			w.Ref = oci.Ref{Registry: testRef.Registry, Repository: "bad"}
 			n := startNode(t, nodeConfig{origin: originsByRef{wire.OriginOf(w.Ref): bad, testRef: good}})
 			got, errs := joinTwo(t, n, w, want(d, int64(len(data))), bad)
 			for i, err := range errs {
@@ -332,7 +332,7 @@ func TestCorruptOriginNamed(t *testing.T) {
 	bad.blobs[d][5] ^= 1
 	bad.gate = make(chan struct{})
 	w := want(d, int64(len(data)))
-	w.Ref = oci.Ref{Registry: "bad.test", Repository: "x"}
+	w.Ref = oci.Ref{Registry: testRef.Registry, Repository: "bad"}
 	n := startNode(t, nodeConfig{origin: originsByRef{wire.OriginOf(w.Ref): bad, testRef: good}})
 	_, errs := joinTwo(t, n, w, want(d, int64(len(data))), bad)
 	for i, err := range errs {
@@ -415,7 +415,7 @@ func TestStoreFailsDuringPull(t *testing.T) {
 	if _, err := io.ReadFull(r, make([]byte, 1<<20)); err != nil {
 		t.Fatal(err)
 	}
-	p := n.pulls.get(d)
+	p := n.pulls.get(nameOf(d))
 	p.state.mu.Lock()
 	_ = p.state.disk.partial.Close()
 	p.state.mu.Unlock()
@@ -507,7 +507,7 @@ func TestEvictedBlobIsFetchedAgain(t *testing.T) {
 	o := newOrigin(data)
 	n := startNode(t, nodeConfig{origin: o})
 	n.mustPull(want(d, -1), data)
-	testkit.Eventually(t, "the blob to be free for deletion", func() bool { return n.st.Delete(d) == nil })
+	testkit.Eventually(t, "the blob to be free for deletion", func() bool { return n.st.Delete(nameOf(d)) == nil })
 	n.mustPull(want(d, -1), data)
 	if o.sent.Load() != 2*int64(len(data)) {
 		t.Errorf("origin sent %s copies", copies(o, data))

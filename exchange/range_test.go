@@ -110,7 +110,7 @@ func TestPartFromDisk(t *testing.T) {
 	dir := t.TempDir()
 	n := startNode(t, nodeConfig{zone: "a", origin: o, dir: dir})
 	n.pullPart(t, data, d, 3<<20, 100, true)
-	testkit.Eventually(t, "the piece on disk", func() bool { info, err := n.st.Stat(d); return err == nil && info.Have == swarm.MinPieceSize })
+	testkit.Eventually(t, "the piece on disk", func() bool { info, err := n.st.Stat(nameOf(d)); return err == nil && info.Have == swarm.MinPieceSize })
 	n.stop()
 	sent := o.sent.Load()
 	o.mu.Lock()

@@ -19,11 +19,11 @@ import (
 const testPiece = swarm.MinPieceSize
 
 func partialPath(dir string, d digest.Digest) string {
-	return filepath.Join(dir, "partial", d.Algorithm().String(), d.Encoded())
+	return filepath.Join(dir, "partial", "sha512", nameOf(d).Encoded())
 }
 
 func completePath(dir string, d digest.Digest) string {
-	return filepath.Join(dir, "blobs", d.Algorithm().String(), d.Encoded())
+	return filepath.Join(dir, "blobs", "sha512", nameOf(d).Encoded())
 }
 
 func must(t *testing.T, err error) {
@@ -73,7 +73,7 @@ func startHalfPulled(t *testing.T, isFile bool) *halfPulled {
 	h.o.gate, h.o.before = make(chan struct{}), 4*testPiece
 	h.node = startNode(t, nodeConfig{zone: "a", seed: true, origin: h.o, dir: h.dir})
 	go func() { h.fetched <- h.Fetch(t.Context(), h.want, nil) }()
-	testkit.Eventually(t, "four pieces", func() bool { info, _ := h.st.Stat(d); return info.Have == 4*testPiece })
+	testkit.Eventually(t, "four pieces", func() bool { info, _ := h.st.Stat(nameOf(d)); return info.Have == 4*testPiece })
 	h.file = openToDamage(t, partialPath(h.dir, d))
 	return h
 }

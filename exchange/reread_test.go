@@ -208,7 +208,7 @@ func TestNothingBetweenTwoTriesKeepsABadRange(t *testing.T) {
 		},
 		"the pieces are evicted, and a peer has the bad one": func(t *testing.T, n *node, _ *fakeOrigin) {
 			time.Sleep(time.Hour)
-			if err := n.st.Delete(d); err != nil {
+			if err := n.st.Delete(nameOf(d)); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -221,7 +221,7 @@ func TestNothingBetweenTwoTriesKeepsABadRange(t *testing.T) {
 			o.slow = 2 * rereadTimeout
 			lazy.try(n, data)
 			time.Sleep(lateRereadTimeout)
-			if info, _ := n.st.Stat(d); info.Have > 0 {
+			if info, _ := n.st.Stat(nameOf(d)); info.Have > 0 {
 				t.Error("the bad piece is still stored")
 			}
 			o.slow = 0

@@ -24,7 +24,7 @@ func (l *oneLogin) Any(string) bool                                       { retu
 func (l *oneLogin) Has(id peer.ID, _ string) bool                         { return id == l.seed.Load() }
 func (l *oneLogin) Authorization(context.Context, string) (string, error) { return seedLogin, nil }
 
-func TestSeedUsesItsLoginForPrivateNamesOnly(t *testing.T) {
+func TestSeedUsesItsLoginForPrivateRequestsOnly(t *testing.T) {
 	data, d := content(3<<20, 31)
 	o, logins := newOrigin(data), new(oneLogin)
 	o.auth = seedLogin
@@ -42,7 +42,7 @@ func TestSeedUsesItsLoginForPrivateNamesOnly(t *testing.T) {
 		t.Errorf("the seed without a login has begun to fetch the blob: %v", err)
 	}
 	if err := host.Fetch(t.Context(), want(d, int64(len(data))), nil); err == nil {
-		t.Error("the blob came under its public name")
+		t.Error("a request without credentials has got the blob")
 	}
 }
 

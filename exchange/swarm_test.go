@@ -21,7 +21,6 @@ import (
 
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/internal/fetch"
 )
 
@@ -284,11 +283,12 @@ func serveSignedBy(t *testing.T, n *node, who func() notary, d digest.Digest, da
 	t.Helper()
 	size := int64(len(data))
 	l := swarm.LayoutOf(size)
-	partial, err := n.st.Begin(d, size, l.PieceSize)
+	partial, err := n.st.Begin(nameOf(d), size, l.PieceSize)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := n.pulls.getOrStart(d)
+	p := n.pulls.getOrStart(nameOf(d))
+	n.visibility.markPublic(nameOf(d))
 	f, err := partial.NewReader()
 	if err != nil {
 		t.Fatal(err)
@@ -296,7 +296,7 @@ func serveSignedBy(t *testing.T, n *node, who func() notary, d digest.Digest, da
 	for i := range l.Pieces() {
 		off, k := l.Span(swarm.PieceIndex(i))
 		sum := hash(data[off : off+k])
-		att, err := who().attest(d, size, swarm.PieceIndex(i), sum)
+		att, err := who().attest(nameOf(d), size, swarm.PieceIndex(i), sum)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -305,7 +305,7 @@ func serveSignedBy(t *testing.T, n *node, who func() notary, d digest.Digest, da
 		}
 	}
 	p.state.open(partial, f, newPieces(size, swarm.FullBitmap(l.Pieces())))
-	n.post(swarm.Held{Digest: d, Size: size, Have: swarm.FullBitmap(l.Pieces())})
+	n.post(swarm.Held{Digest: nameOf(d), Size: size, Have: swarm.FullBitmap(l.Pieces())})
 }
 
 // A peer that sends other bytes than it attests is quarantined. Its bytes are dropped, and the
@@ -336,7 +336,7 @@ func TestPeerSendsWrongBytes(t *testing.T) {
 // get requests a piece from node b in the name of node a, without asking a's core. It returns the
 // HTTP status of the answer.
 func get(a, b *node, d digest.Digest, i swarm.PieceIndex) (int, error) {
-	resp, err := a.port.Get(context.Background(), b.host.ID(), wire.PiecePath(d, i), nil)
+	resp, err := a.getPiece(context.Background(), b.host.ID(), d, i, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -454,7 +454,7 @@ func TestTwoPeersAttestWrongBytes(t *testing.T) {
 	}()
 	second := join(6<<20, nil)
 	testkit.Eventually(t, "distrust of the second liar", func() bool {
-		p := b.pulls.get(d)
+		p := b.pulls.get(nameOf(d))
 		_, isMember := b.peers.Lookup(second.self)
 		return p != nil && !p.attesters.accepts(swarm.PeerID(second.self), isMember)
 	})
@@ -641,7 +641,7 @@ func TestPullFromPeerFoundInDHT(t *testing.T) {
 	pa.self = peer.AddrInfo{ID: a.host.ID(), Addrs: a.host.Addrs()}
 	pb.self = peer.AddrInfo{ID: b.host.ID(), Addrs: b.host.Addrs()}
 	a.mustPull(want(d, -1), data)
-	pa.Provide(d)
+	pa.Provide(nameOf(d))
 	b.mustPull(want(d, -1), data)
 	if in := b.Status().BytesIn; in.Zone != int64(len(data)) {
 		t.Errorf("in %+v", in)

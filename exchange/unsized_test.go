@@ -160,7 +160,7 @@ func TestWrongSizeOfUnsizedBlob(t *testing.T) {
 
 // Exchange.Pull tells which peer reads a blob of unknown size.
 func TestPullNamesReader(t *testing.T) {
-	x := &Exchange{pulls: newPulls()}
+	x := startNode(t, nodeConfig{}).Exchange
 	d := digest.FromString("x")
 	if _, ok := x.Pull(d); ok {
 		t.Error("a pull without a pull")

@@ -19,7 +19,7 @@ import (
 // rename.
 func breakCommit(t *testing.T, dir string) {
 	t.Helper()
-	if err := os.RemoveAll(filepath.Join(dir, "blobs", "sha256")); err != nil {
+	if err := os.RemoveAll(filepath.Join(dir, "blobs", "sha512")); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -46,7 +46,7 @@ func uncommitted(t *testing.T, o *fakeOrigin, w fetch.Request) (n *node, dir str
 		t.FailNow()
 	}
 	t.Cleanup(func() { _ = h.Close() })
-	p := n.pulls.get(w.Digest)
+	p := n.pulls.get(nameOf(w.Digest))
 	testkit.Eventually(t, "the disk to fail", func() bool { return p.status().Streamed })
 	return n, dir, h
 }
@@ -95,11 +95,11 @@ func TestFailedCommitKeepsReaders(t *testing.T) {
 		_ = h.Close()
 		n.keepsNothing(d)
 		testkit.Eventually(t, "the blob to leave the disk", func() bool {
-			left, _ := filepath.Glob(filepath.Join(dir, "*", "sha256", "*"))
+			left, _ := filepath.Glob(filepath.Join(dir, "*", "sha512", "*"))
 			return len(left) == 0
 		})
 		n.mustPull(want(d, int64(size)), data) // the disk works again
-		testkit.Eventually(t, "the stored blob", func() bool { info, err := n.st.Stat(d); return err == nil && info.Complete })
+		testkit.Eventually(t, "the stored blob", func() bool { info, err := n.st.Stat(nameOf(d)); return err == nil && info.Complete })
 		testkit.Eventually(t, "the end of the shortage in the status", func() bool { return n.Status().NotKept == nil })
 	}
 }
@@ -112,9 +112,9 @@ func TestPiecesLostAfterFailedCommit(t *testing.T) {
 	n, dir, h := uncommitted(t, o, want(d, int64(len(data))))
 	b := startNode(t, nodeConfig{zone: "a", origin: o})
 	mesh(t, n, b)
-	p := n.pulls.get(d)
+	p := n.pulls.get(nameOf(d))
 	ps := p.state.pieces.layout.PieceSize
-	f, err := os.OpenFile(filepath.Join(dir, "partial", "sha256", d.Encoded()), os.O_WRONLY, 0)
+	f, err := os.OpenFile(filepath.Join(dir, "partial", "sha512", nameOf(d).Encoded()), os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,8 +183,8 @@ func TestFetchReturnsCommitError(t *testing.T) {
 	if err := <-failed; !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("got %v", err)
 	}
-	if info, err := n.st.Stat(d); err == nil {
-		testkit.Eventually(t, "the blob to leave the disk", func() bool { _, err = n.st.Stat(d); return errors.Is(err, store.ErrNotFound) })
+	if info, err := n.st.Stat(nameOf(d)); err == nil {
+		testkit.Eventually(t, "the blob to leave the disk", func() bool { _, err = n.st.Stat(nameOf(d)); return errors.Is(err, store.ErrNotFound) })
 		t.Logf("was %+v", info)
 	}
 }

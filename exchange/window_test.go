@@ -29,8 +29,8 @@ func (n *node) keepsNothing(d digest.Digest) {
 	if st := n.Status(); st.NotKept == nil || st.StreamedBytes == 0 {
 		n.t.Errorf("status does not show it: %+v, %d bytes", st.NotKept, st.StreamedBytes)
 	}
-	testkit.Eventually(n.t, "the pull to end", func() bool { return n.pulls.get(d) == nil })
-	testkit.Eventually(n.t, "the blob to leave the disk", func() bool { _, err := n.st.Stat(d); return errors.Is(err, store.ErrNotFound) })
+	testkit.Eventually(n.t, "the pull to end", func() bool { return n.pulls.get(nameOf(d)) == nil })
+	testkit.Eventually(n.t, "the blob to leave the disk", func() bool { _, err := n.st.Stat(nameOf(d)); return errors.Is(err, store.ErrNotFound) })
 	testkit.Eventually(n.t, "the memory to be freed", func() bool {
 		all := n.storage.windows.TryAcquire(n.cfg.StreamBytes)
 		if all {
@@ -99,7 +99,7 @@ func together(o *fakeOrigin, others []*node, full *node, w fetch.Request, data [
 	wg.Go(func() { pullAll(others, w, data) })
 	testkit.Eventually(full.t, "the others to ask the origin", func() bool { return o.open.Load() > 0 })
 	wg.Go(func() { full.mustPull(w, data) })
-	testkit.Eventually(full.t, "a pull on the node without room", func() bool { return full.pulls.get(w.Digest) != nil })
+	testkit.Eventually(full.t, "a pull on the node without room", func() bool { return full.pulls.get(nameOf(w.Digest)) != nil })
 	close(o.gate)
 	wg.Wait()
 }
@@ -151,7 +151,7 @@ func TestNoRoomWaitsForReaders(t *testing.T) {
 		defer r.Close()
 		readers = append(readers, r)
 	}
-	p := n.pulls.get(d)
+	p := n.pulls.get(nameOf(d))
 	w := p.state.currentPieceStore().(*window)
 	held := func() (bytes int64, full bool) {
 		p.state.mu.Lock()
@@ -203,7 +203,7 @@ func TestDiskFailsDuringPull(t *testing.T) {
 	if _, err := io.ReadFull(struct{ io.Reader }{r}, got); err != nil {
 		t.Fatal(err)
 	}
-	p := full.pulls.get(d)
+	p := full.pulls.get(nameOf(d))
 	broken := errors.New("write piece: input/output error")
 	if !full.storage.diskFailed(p, int64(len(data)), 1, broken) {
 		t.Fatal("the blob is not streamed")
@@ -227,12 +227,12 @@ func TestDiskFailsDuringPull(t *testing.T) {
 	}
 	_ = r.Close()
 	_ = h.Close()
-	testkit.Eventually(t, "the pull to end", func() bool { return full.pulls.get(d) == nil })
-	if info, err := full.st.Stat(d); err != nil || info.Complete || info.Have < int64(onDisk)*(512<<10) {
+	testkit.Eventually(t, "the pull to end", func() bool { return full.pulls.get(nameOf(d)) == nil })
+	if info, err := full.st.Stat(nameOf(d)); err != nil || info.Complete || info.Have < int64(onDisk)*(512<<10) {
 		t.Errorf("there were %d pieces on disk, now the store has %+v, %v", onDisk, info, err)
 	}
 	full.mustPull(want(d, int64(len(data))), data) // the disk works again
-	testkit.Eventually(t, "the stored blob", func() bool { info, err := full.st.Stat(d); return err == nil && info.Complete })
+	testkit.Eventually(t, "the stored blob", func() bool { info, err := full.st.Stat(nameOf(d)); return err == nil && info.Complete })
 	testkit.Eventually(t, "the end of the shortage in the status", func() bool { return full.Status().NotKept == nil })
 }
 
@@ -321,7 +321,7 @@ func TestFetchFailsWithoutRoom(t *testing.T) {
 		}
 	})
 	wg.Wait()
-	if info, err := n.st.Stat(d); err == nil {
+	if info, err := n.st.Stat(nameOf(d)); err == nil {
 		t.Errorf("left on disk: %+v", info)
 	}
 }

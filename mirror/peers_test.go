@@ -313,7 +313,7 @@ func TestPublicImageWhileTheRegistryIsAway(t *testing.T) {
 						}
 					}
 					for _, want := range p.wants {
-						if want.Registry != "" || want.Authorization != "" {
+						if want.From.Has(fetch.Origin) || want.IsPrivate() {
 							t.Errorf("asked for %+v, want peers only", want)
 						}
 					}

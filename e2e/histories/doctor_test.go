@@ -208,7 +208,7 @@ func TestDoctorKnowsTheLayersOfARestoredManifest(t *testing.T) {
 		layer := oci.Parts(h.content[image.Digest.String()])[0].Digest
 		outageCheck := c.running[seed].Load().mirror.Names().NewDrill(names.Caller{Ref: image.Ref})
 		defer outageCheck.Close()
-		if len(outageCheck.Blob(context.Background(), layer, privateName(layer))) == 0 {
+		if _, allowed := outageCheck.Blob(context.Background(), layer); !allowed {
 			h.fail("the outage check refuses a layer that a client would get")
 		}
 	})

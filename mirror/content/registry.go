@@ -17,8 +17,7 @@ import (
 )
 
 // Registry is the Source that passes blobs on from their registries. It serves what the mesh fails
-// to deliver. It also serves private blobs whose digest is not sha256, because the mesh has no
-// names for them.
+// to deliver.
 type Registry struct {
 	Client *origin.Client
 	Direct *Direct

@@ -40,7 +40,7 @@ func (r *Resolver) versions(n Name, reports []Report) []Meaning {
 // option is a version of a tag that a client may have in an outage.
 type option struct {
 	Meaning
-	private bool // the client may also have copies with private names
+	private bool // the client may also have private copies
 	// onlyConfirmed means that such a copy of a layer counts only if the registry has confirmed it
 	// to this node, see confirmBlob.
 	onlyConfirmed bool

@@ -74,7 +74,7 @@ func fileName(ref oci.Ref, commit, path string) Name {
 // View is the commit from which a client's request about a model is served.
 type View struct {
 	Commit  string
-	Private bool // the mesh has it under its private name
+	Private bool // the mesh may have only a private copy
 	Stale   bool // the hub does not give it now, so the mesh may have it under either name
 	Basis
 
@@ -227,8 +227,8 @@ func (r *Resolver) commitInOutage(ctx context.Context, q ModelQuery, cause error
 }
 
 // lastView returns the view of one version that a client may have in an outage, as grantFor does
-// for images. What the hub has given to the client's token counts as private, because the mesh has
-// fetched it under its private name.
+// for images. What the hub has given to the client's token counts as private, because the mesh may
+// have only a private copy.
 func (r *Resolver) lastView(q ModelQuery, m Meaning, reports []Report) (View, bool) {
 	n := q.name()
 	v := View{Commit: m.Commit, Stale: true}

@@ -16,7 +16,7 @@ type Pin struct {
 	// Kept means that the node follows the tag. The fields below are empty then.
 	Kept      bool
 	Manifests []digest.Digest
-	Private   bool // some of its parts have their private names
+	Private   bool // some of its parts are not known to be public
 	PinNote
 }
 

@@ -14,7 +14,7 @@ type Report struct {
 
 	Vouched bool // the node vouches for the repository; only then do the next fields count
 	Pinned  bool // it has pinned or keeps the Target
-	Private bool // the mesh has the Target under its private names
+	Private bool // the mesh may have only private copies of the Target
 
 	// Pin is the version of a tag that the node has pinned, or nil. Only its Meaning and the fields
 	// for vouching are set.

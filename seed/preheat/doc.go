@@ -57,7 +57,7 @@
 // read from the registry without credentials by every node. A private image is read by the owner
 // with the credentials of the request or of its operator, and by other nodes with those of their
 // own operators. Nodes without working credentials get it from the owner through the mesh. A private image
-// has its private name (store.Scoped) on every node, so that clients get it only if the registry
+// is not marked as public on any node, so that clients get it only if the registry
 // allows that (package mirror). Whoever has the mesh key can therefore make a node fetch any blob
 // that the node's own credentials give access to, if they know its digest. So a job tells the digests
 // of a private image only to trusted nodes, and to the hosts of the scopes all and zone=NAME (private.go).
