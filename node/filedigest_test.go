@@ -82,3 +82,28 @@ func TestDigestInTheHeadersOfAFile(t *testing.T) {
 		}
 	})
 }
+
+func TestSeedReadsAFileWithADigestUnlessItIsPersonal(t *testing.T) {
+	t.Parallel()
+	s := newFileSite(t, 300<<10)
+	s.serveWith(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Checksum-Sha256", digest.FromBytes(s.data).Encoded())
+		w.Header().Set("Cache-Control", r.URL.RawQuery)
+		s.ServeHTTP(w, r)
+	})
+	seed, a, b := startFileMesh(t, s, true)
+	size := int64(len(s.data))
+	for i, control := range []string{"private", "public"} {
+		before, races := s.sent.Load(), watchRaces(a, b)
+		for _, n := range []*testNode{a, b} {
+			if resp, body, err := n.getFile(t, http.MethodGet, s.URL+"/f?"+control); err != nil || !bytes.Equal(body, s.data) {
+				t.Fatalf("%s: %v, %v", control, resp, err)
+			}
+			eventually(t, "the file on disk", func() bool { return n.completeBlobs() == i+1 })
+		}
+		eventually(t, "the seed to have only the public file", func() bool { return seed.completeBlobs() == i })
+		if sent := races.without(t, s.sent.Load()-before, size); sent != size {
+			t.Errorf("%s: the server has sent %d bytes", control, sent)
+		}
+	}
+}
