@@ -143,7 +143,7 @@ spec:
               cpu: 100m
               memory: 160Mi
           securityContext:
-            runAsUser: 0   # root owns the directory on the host; of root's other rights, the pod only has that to a port below 1024
+            runAsUser: 0   # root owns the directory on the host; the only capability is for port 16
             allowPrivilegeEscalation: false
             capabilities:
               add:
@@ -303,7 +303,7 @@ spec:
               cpu: 100m
               memory: 160Mi
           securityContext:
-            runAsUser: 0   # root owns the directory on the host; of root's other rights, the pod only has that to a port below 1024
+            runAsUser: 0   # root owns the directory on the host; the only capability is for port 16
             allowPrivilegeEscalation: false
             capabilities:
               add:

@@ -136,7 +136,7 @@ func newParser(cmds *commands, std cli.Streams, exit func(int)) (*kong.Kong, err
 		kong.PostBuild(useAsDefaults),
 		kong.PostBuild(groupByTopic),
 		kong.Vars{
-			"version": versionLine(), "mirror_addr": defaults.Mirror.Addr, "admin_addr": defaults.Admin.Addr, "data_dir": defaults.DataDir,
+			"version": versionLine(), "admin_addr": defaults.Admin.Addr, "data_dir": defaults.DataDir,
 		},
 	)...)
 }

@@ -56,7 +56,7 @@ func TestBuildersShareBaseImages(t *testing.T) {
 				command: buildkitd + " --config /run/buildkitd.toml --containerd-worker=false",
 			})
 			m.run("docker buildx create --use --driver remote unix://%s", socket)
-			m.run("docker login -u %s -p '%s' 127.0.0.1:65001", clientsetup.NamedUser(harness.User, harbor), harness.Password)
+			m.run("docker login -u %s -p '%s' 127.0.0.1:16", clientsetup.NamedUser(harness.User, harbor), harness.Password)
 		}
 		const build = "docker buildx build --push -t " + harbor + "/private/built /run/src"
 		s.checkOneCopy(s.registry.newImage(hub, public), build, a, b)
@@ -78,7 +78,7 @@ func TestDockerInDockerSharesImages(t *testing.T) {
 			basic := job.run("printf %%s '%s' | base64 -w0", credentials)
 			job.write("/etc/docker/certs.d/"+harbor+"/hosts.toml",
 				strings.NewReplacer("172.17.0.1", outer.ip, "BASE64", basic).Replace(hosts))
-			job.installDocker("--registry-mirror http://" + outer.ip + ":65001")
+			job.installDocker("--registry-mirror http://" + outer.ip + ":16")
 			jobs = append(jobs, job)
 		}
 		for registry, p := range map[string]project{hub: public, harbor: private} {

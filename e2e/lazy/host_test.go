@@ -31,7 +31,7 @@ func recipe(t *testing.T, registry, mirror string) string {
 	if text, _, _ = strings.Cut(text, "```"); !ok {
 		t.Fatal("docs/lazy.md has no recipe")
 	}
-	return strings.NewReplacer("ghcr.io", registry, "127.0.0.1:65001", mirror).Replace(text)
+	return strings.NewReplacer("ghcr.io", registry, "127.0.0.1:16", mirror).Replace(text)
 }
 
 // host is a containerd with stargz-snapshotter.

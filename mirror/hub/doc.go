@@ -1,5 +1,5 @@
 // Package hub serves models and datasets of a hub such as huggingface.co to its clients. They use
-// this node as the hub's address (HF_ENDPOINT=http://127.0.0.1:65001) and get the files from the
+// this node as the hub's address (HF_ENDPOINT=http://127.0.0.1:16) and get the files from the
 // mesh.
 //
 // # What is answered here

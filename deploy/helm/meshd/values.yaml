@@ -99,7 +99,7 @@ models:
 advertiseNodeIP: false
 
 ports:
-  mirror: 65001          # on each host's loopback. With this value, containerd gets port 16. Choose any other below 1024
+  mirror: 65001          # on each host's loopback, along with port 16. If you change it, stay below 1024
   admin: 65002           # on the loopback address of each host
   control: 65003         # between hosts
   data: 65004            # between hosts

@@ -119,7 +119,7 @@ spec:
             failureThreshold: 6
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
-            runAsUser: 0   # root owns the directory on the host; of root's other rights, the pod only has that to a port below 1024
+            runAsUser: 0   # root owns the directory on the host; the only capability is for port 16
             {{- include "meshd.containerSecurity" . | fromYaml | merge (dict "capabilities" (dict "add" (list "NET_BIND_SERVICE"))) | toYaml | nindent 12 }}
           volumeMounts:
             {{- include "meshd.volumeMounts" . | nindent 12 }}
