@@ -18,6 +18,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/blobid"
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
 // A node cannot verify a part of a blob. When it meets a peer that has verified the whole, it compares the
@@ -26,7 +27,7 @@ import (
 // hashesProtocol is the id of the streams on which a node asks for the piece hashes of a complete blob.
 // It writes a line with the blob's id and its proof (package blobid),
 // and reads 32 bytes for each piece.
-const hashesProtocol protocol.ID = "/meshd/hashes/1"
+const hashesProtocol protocol.ID = "/meshd/hashes/" + meshproto.Version
 
 const (
 	maxComparisons = 16 // at a time, both for those that this node starts and those that it serves

@@ -95,5 +95,6 @@
 //
 // Everybody with the mesh key is a member (package p2p), except for peers that the operator has
 // revoked or that an allow list leaves out (trust.go). A node without --mesh-key makes its own
-// key, and listens for peers on loopback only.
+// key, and listens for peers on loopback only. A peer that speaks another version of the protocol
+// stays connected, but is no member (outdated.go).
 package node

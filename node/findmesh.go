@@ -54,10 +54,10 @@ func (s *meshSearch) run(ctx context.Context, m *mesh, r *restarter) error {
 		return nil
 	}
 	if r.zoneKnown() {
-		waitForMembers(ctx, m.topology.Members)
+		waitForMembers(ctx, func() []topology.Member { return m.withOutdated(m.topology.Members()) })
 		return nil
 	}
-	waitForMembers(ctx, func() []topology.Member { return onlyMeasured(m.topology.Members()) })
+	waitForMembers(ctx, func() []topology.Member { return m.withOutdated(onlyMeasured(m.topology.Members())) })
 	if ctx.Err() != nil {
 		return nil
 	}

@@ -25,7 +25,7 @@ var allowed = map[string][]string{
 	"cmd/meshd/usage":   {},
 	"node": {
 		"node/admin", "node/api", "node/bootstrap", "node/catalog", "node/clientmetrics", "node/config", "mirror/backend", "node/doctor", "node/evidence",
-		"mirror/files", "node/fleet", "node/history", "node/hostimages", "node/logins", "node/otlp", "node/p2p", "node/page", "node/reach", "node/tags", "node/topology", "node/trust", "node/zonesource",
+		"mirror/files", "node/fleet", "node/history", "node/hostimages", "node/logins", "node/otlp", "node/outdated", "node/p2p", "node/page", "node/reach", "node/tags", "node/topology", "node/trust", "node/zonesource",
 		"mirror", "mirror/content", "mirror/grants", "mirror/names", "mirror/gateway", "mirror/hub", "mirror/ollama", "mirror/proxy", "seed", "seed/copies", "seed/tunnel", "seed/file", "seed/harbor", "seed/keep", "seed/notify", "seed/origin", "seed/preheat", "seed/route", "seed/storage", "seed/unpack",
 		"dht", "dht/gossip", "exchange", "exchange/pace", "exchange/store", "exchange/swarm", "exchange/tracing", "exchange/wire",
 	},
@@ -35,7 +35,7 @@ var allowed = map[string][]string{
 		"seed/origin", "seed/preheat", "seed/storage", "dht", "dht/gossip", "exchange", "exchange/pace", "exchange/store",
 	},
 	"node/doctor": {
-		"node/bootstrap", "node/config", "node/p2p", "node/reach", "node/topology", "node/trust", "node/zonesource", "seed/keep", "seed/origin", "seed/storage", "seed/unpack", "exchange", "exchange/store",
+		"node/bootstrap", "node/config", "node/outdated", "node/p2p", "node/reach", "node/topology", "node/trust", "node/zonesource", "seed/keep", "seed/origin", "seed/storage", "seed/unpack", "exchange", "exchange/store",
 	},
 	"node/config": {
 		"node/bootstrap", "node/p2p", "node/topology", "node/zonesource", "mirror/proxy", "seed/file", "seed/notify",
@@ -46,7 +46,7 @@ var allowed = map[string][]string{
 	"node/p2p":                 {"exchange/pace"},
 	"node/reach":               {"node/p2p", "node/topology"},
 	"node/history":             {"exchange"},
-	"node/fleet":               {"node/bootstrap", "node/history", "node/p2p", "node/topology", "seed/keep"},
+	"node/fleet":               {"node/bootstrap", "node/history", "node/outdated", "node/p2p", "node/topology", "seed/keep"},
 	"node/hostimages":          {"exchange/store", "seed/origin"},
 	"node/logins":              {"seed/origin"},
 	"node/evidence":            {"exchange"},
@@ -56,6 +56,7 @@ var allowed = map[string][]string{
 	"node/admin":               {},
 	"node/clientmetrics":       {"mirror/hub"},
 	"node/otlp":                {"exchange/tracing"},
+	"node/outdated":            {"node/p2p", "exchange/wire"},
 	"node/page":                {},
 	"node/trust":               {},
 	"node/admin/client":        {"node/admin"},

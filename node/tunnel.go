@@ -11,9 +11,11 @@ import (
 	"github.com/meshd-project/meshd/seed/tunnel"
 )
 
+func hasTunnel(cfg *Config) bool { return cfg.Seed && cfg.Seeds.Tunnel }
+
 // serveTunnel lets other members connect through this seed, if its operator says so.
 func serveTunnel(cfg *Config, up *upstream, m *mesh, c *closers) {
-	if cfg.Seed && cfg.Seeds.Tunnel {
+	if hasTunnel(cfg) {
 		exit := up.client.NewExit(cfg.Mirror.DefaultRegistry, file.Hosts(cfg.Seeds.TunnelAllow).Allow)
 		c.addStop(tunnel.Serve(m.host, exit.Dial))
 	}
@@ -32,6 +34,11 @@ func (t seedTunnel) Seeds() (ids []string) {
 	}
 	for _, seed := range m.seeds.with(tunnel.Protocol) {
 		ids = append(ids, string(seed.ID))
+	}
+	for _, p := range m.outdatedPeers() { // a tunnel works across versions
+		if m.seeds.speaks(p.ID, tunnel.Protocol) {
+			ids = append(ids, string(p.ID))
+		}
 	}
 	return ids
 }

@@ -24,6 +24,7 @@
 //	presence.go    describe this node, keep track of the others
 //	members.go     the table of members
 //	hello.go       exchange members with a new peer (roster.go: which ones)
+//	outdated.go    greet a node of another protocol
 //	replaced.go    go on when a peer's connection is replaced
 //	announce.go    announce blobs (schedule.go: at the right time)
 //	holdings.go    who holds which blob
@@ -38,9 +39,9 @@
 //
 // # Topics
 //
-//	/meshd/3/zone/<zone>  all nodes of the zone: presence, have messages, and what relays forward
+//	/meshd/V/zone/<zone>  all nodes of the zone: presence, have messages, and what relays forward
 //	                      from other zones
-//	/meshd/3/backbone     seeds and relays: their presence, and one have message for each zone,
+//	/meshd/V/backbone     seeds and relays: their presence, and one have message for each zone,
 //	                      blob and state
 //
 // Relays are the Config.Relays members of a zone that rank highest by rendezvous hash of zone and
@@ -58,9 +59,9 @@
 // all nodes are connected to them.
 //
 // A report may be wrong. A member that hears one about itself, or a goodbye in its name, sends a
-// presence within 1.5 s. If it was cut off, a watcher tells it on a stream of /meshd/reported/1
-// once they are connected again. Earlier releases do neither, so watchers do not report them. A
-// watcher reports a member only once for each loss of its connection.
+// presence within 1.5 s. If it was cut off, a watcher tells it on a stream of /meshd/reported/V
+// once they are connected again. A watcher reports a member only once for each loss of its
+// connection.
 //
 // The lower a watcher ranks, the longer it waits: up to four minutes in a zone of 5,000. That
 // limits the reports, and the presences after a split, to about 20 a second. Relays rank first and
@@ -96,7 +97,7 @@
 //
 // # Hello
 //
-// On each new connection the dialer opens a stream of protocol /meshd/hello/3. Both sides send
+// On each new connection the dialer opens a stream of protocol /meshd/hello/V. Both sides send
 // one frame and close: length, own presence, and up to 256 members with the age of their presence
 // in seconds. So a peer's zone is known after one round trip, and a new node knows the members
 // before its first gossip heartbeat. A node that leaves sends some peers a last hello that says so.

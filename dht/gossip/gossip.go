@@ -182,7 +182,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 
 // leave tells all zones that this node leaves, and stops pubsub.
 func (g *Gossip) leave() {
-	g.sayGoodbye() // first, because older releases take the goodbye for an ordinary hello
+	g.sayGoodbye()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	p := g.presence()

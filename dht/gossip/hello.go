@@ -17,12 +17,13 @@ import (
 
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/codec"
+	"github.com/meshd-project/meshd/internal/meshproto"
 	"github.com/meshd-project/meshd/internal/meshsize"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 const (
-	helloProtocol = "/meshd/hello/3"
+	helloProtocol = "/meshd/hello/" + meshproto.Version
 	helloTimeout  = 10 * time.Second
 	maxGreetings  = 32       // hellos sent at the same time
 	maxAnswers    = 1024     // the same for answers
@@ -208,25 +209,28 @@ func (g *Gossip) exchangeHello(ctx context.Context, id peer.ID) error {
 func (g *Gossip) sayGoodbye() {
 	ctx, cancel := context.WithTimeout(network.WithNoDial(context.Background(), "goodbye"), time.Second)
 	defer cancel()
-	h := hello{self: g.presence()}
-	h.self.Leaving = true
+	p := g.presence()
+	p.Leaving = true
 	peers := g.host.Network().Peers()
 	var greeting sync.WaitGroup
 	for _, id := range peers[:min(len(peers), maxGreetings)] {
 		greeting.Go(func() {
-			err := ask.Peer(ctx, g.host, id, helloProtocol, func(s io.ReadWriter) error {
-				if err := writeFrame(s, h.encode()); err != nil {
-					return err
-				}
-				_, err := s.Read(make([]byte, 1))
-				return err
-			})
+			err := ask.Peer(ctx, g.host, id, helloProtocol, func(s io.ReadWriter) error { return sendBareHello(s, p) })
 			if err != nil {
 				log.Debugw("goodbye failed", "peer", id, "err", err)
 			}
 		})
 	}
 	greeting.Wait()
+}
+
+// sendBareHello sends a hello without a roster, and waits until the peer has applied it.
+func sendBareHello(s io.ReadWriter, self presence) error {
+	if err := writeFrame(s, hello{self: self}.encode()); err != nil {
+		return err
+	}
+	_, err := s.Read(make([]byte, 1))
+	return err
 }
 
 // answerHello reads a hello from a peer that dialed this node, and answers it. The peer also gets the

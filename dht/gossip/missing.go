@@ -6,16 +6,18 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
 // A report says that a member is missing. A watcher sends it as that member's presence, without a
-// time for the next one. Earlier releases forward it, and forget the member unless they hear of it
-// again. This file has what a node does with reports; watch.go decides when to send one.
+// time for the next one. This file has what a node does with reports; watch.go decides when to send
+// one.
 
 const (
 	// reportedProtocol tells a member that it has been reported. Its streams carry no bytes from the
-	// watcher. A member that serves it refutes reports.
-	reportedProtocol = "/meshd/reported/1"
+	// watcher.
+	reportedProtocol = "/meshd/reported/" + meshproto.Version
 	maxNotices       = 16 // streams of reportedProtocol served at the same time
 )
 

@@ -105,21 +105,6 @@ func TestWatcherWithABadLinkReportsOnceAndIsRefuted(t *testing.T) {
 	})
 }
 
-func TestMemberThatCannotRefuteIsNotReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		zones, quit := largeMesh(t, map[string]int{"a": 6})
-		defer quit()
-		all := zones["a"]
-		old, watcher := all[3], all[4]
-		old.host.RemoveStreamHandler(reportedProtocol) // as in earlier releases
-		time.Sleep(2 * housekeeping)
-		cutLinks(watcher, old)
-		if got := delivered(all[5], time.Minute); got != 0 {
-			t.Errorf("%d messages", got)
-		}
-	})
-}
-
 func TestLiesAreRefutedWithinTwoSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		zones, quit := largeMesh(t, map[string]int{"a": 6})

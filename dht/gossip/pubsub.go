@@ -9,12 +9,14 @@ import (
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
-const zoneTopicPrefix = "/meshd/3/zone/"
+const zoneTopicPrefix = "/meshd/" + meshproto.Version + "/zone/"
 
 func (g *Gossip) join(ctx context.Context) error {
-	names := []string{zoneTopicPrefix + g.cfg.Zone, "/meshd/3/backbone"}
+	names := []string{zoneTopicPrefix + g.cfg.Zone, "/meshd/" + meshproto.Version + "/backbone"}
 	g.subscriptions = &subscriptions{topics: names, byPeer: make(map[peer.ID]map[string]*pb.RPC_SubOpts)}
 	params := pubsub.DefaultGossipSubParams()
 	params.D, params.Dlo, params.Dhi, params.Dout, params.Dscore = 4, 3, 6, 1, 3

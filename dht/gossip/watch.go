@@ -85,7 +85,7 @@ func (w *watcher) check(ctx context.Context, watched []peer.ID, tasks *errgroup.
 		seen := w.watches[id]
 		seen.observe(g.host.Network().Connectedness(id) == network.Connected, now)
 		if seen.connected {
-			seen.refutes = g.canRefute(id)
+			seen.refutes = g.hasGreeted(id)
 		}
 		next[id] = seen
 	}
@@ -110,13 +110,12 @@ func (w *watcher) check(ctx context.Context, watched []peer.ID, tasks *errgroup.
 	}
 }
 
-// canRefute reports whether a connected member has greeted this node and serves reportedProtocol.
-func (g *Gossip) canRefute(id peer.ID) bool {
-	served, _ := g.host.Peerstore().SupportsProtocols(id, reportedProtocol) // none after an error
+// hasGreeted reports whether a connected member has greeted this node.
+func (g *Gossip) hasGreeted(id peer.ID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	m := g.table.members[id]
-	return len(served) > 0 && m != nil && !m.helloAt.IsZero()
+	return m != nil && !m.helloAt.IsZero()
 }
 
 // countAbove returns how many members of a zone rank above this node.

@@ -32,6 +32,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/control"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
 // BenchmarkManyPeers connects 2,000 peers to one seed. Each joins the zone's gossip, asks the DHT and
@@ -129,7 +130,7 @@ func subscribe(ctx context.Context, h host.Host) (*pubsub.TopicEventHandler, err
 	if err != nil {
 		return nil, err
 	}
-	topic, err := ps.Join("/meshd/3/zone/bench")
+	topic, err := ps.Join("/meshd/" + meshproto.Version + "/zone/bench")
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +141,7 @@ func subscribe(ctx context.Context, h host.Host) (*pubsub.TopicEventHandler, err
 }
 
 func findNode(ctx context.Context, h host.Host, seed peer.ID) error {
-	s, err := h.NewStream(ctx, seed, "/meshd/kad/1.0.0")
+	s, err := h.NewStream(ctx, seed, "/meshd/kad/"+meshproto.Version)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meshd-project/meshd/internal/meshproto"
 	"github.com/meshd-project/meshd/node/p2p"
 )
 
@@ -76,8 +77,8 @@ func Start(t testing.TB, cfg Config) *Crowd {
 	}
 	for _, m := range c.members {
 		m.serve(helloProtocol, m.respondToHello)
-		m.serve("/meshd/kad/1.0.0", m.respondToSearches)
-		m.serve("/meshd/records/1", m.respondToUpdate)
+		m.serve("/meshd/kad/"+meshproto.Version, m.respondToSearches)
+		m.serve("/meshd/records/"+meshproto.Version, m.respondToUpdate)
 		m.serve(pubsub.GossipSubID_v11, m.ignoreGossip)
 		m.serveAsArbiter(t.Context())
 	}

@@ -6,5 +6,5 @@
 // as an arbiter (arbiter.go). It has no blobs and no connections to other light members. It opens
 // gossipsub's streams, but neither publishes nor forwards messages.
 //
-// The wire formats are written down here a second time, as the releases speak them.
+// The wire formats are written down here a second time.
 package crowd

@@ -13,10 +13,11 @@ import (
 
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/codec"
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
 const (
-	helloProtocol = "/meshd/hello/3"
+	helloProtocol = "/meshd/hello/" + meshproto.Version
 	rosterSize    = 256
 	contacts      = 8 // of each other zone in a roster
 	noLimit       = 1 << 20

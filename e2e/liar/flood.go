@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
 // floods has a function for each kind of lie that consists of messages nobody asked for.
@@ -76,8 +77,8 @@ func (l *liar) floodLengths(ctx context.Context) {
 
 // Protocols of nodes, besides that of the control streams.
 const (
-	helloProtocol protocol.ID = "/meshd/hello/3"
-	kadProtocol   protocol.ID = "/meshd/kad/1.0.0"
+	helloProtocol protocol.ID = "/meshd/hello/" + meshproto.Version
+	kadProtocol   protocol.ID = "/meshd/kad/" + meshproto.Version
 	pubsubMesh    protocol.ID = "/meshsub/1.2.0"
 )
 

@@ -16,6 +16,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
+
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
 // NewHost starts a libp2p host that has key as its identity and psk as its mesh key. It can
@@ -25,6 +27,7 @@ func NewHost(key crypto.PrivKey, psk pnet.PSK, listen ...string) (host.Host, err
 		libp2p.Identity(key), libp2p.NoListenAddrs, libp2p.ListenAddrStrings(listen...), libp2p.PrivateNetwork(psk),
 		libp2p.Transport(tcp.NewTCPTransport, tcp.DisableReuseport()), libp2p.Security(libp2ptls.ID, libp2ptls.New), libp2p.Muxer(yamux.ID, yamux.DefaultTransport),
 		libp2p.ResourceManager(&libnetwork.NullResourceManager{}), libp2p.DisableRelay(), libp2p.DisableMetrics(),
+		libp2p.ProtocolVersion(meshproto.Name),
 	)
 }
 

@@ -79,7 +79,7 @@ func largeMesh(t *testing.T) http.Handler {
 			"image": map[string]any{"name": "team/app", "bytes": 100, "blobs": 3, "complete": 100, "partial": 1},
 			"hosts": []any{
 				map[string]any{"peer_id": "12D3KooW00000041", "host": "node-041", "trouble": []string{"a pull failed 3m ago: " + attack}},
-				map[string]any{"peer_id": "12D3KooW00000042", "host": "node-042", "silent": "too old to be asked (v1.0.0)"},
+				map[string]any{"peer_id": "12D3KooW00000042", "host": "node-042", "silent": "speaks another protocol"},
 				map[string]any{"peer_id": "12D3KooWlost", "host": "shop-9", "zone": "zone-1", "lost": true, "silent": "lost, last seen 3h ago"},
 				map[string]any{"peer_id": "12D3KooW00000043", "host": "node-043", "image": map[string]int{"blobs": 1, "bytes": 40}},
 			},
@@ -136,7 +136,7 @@ func TestPageOfLargeMesh(t *testing.T) {
 		"#nodes tr:nth-child(4)":      "node-04110.0.0.41in trouble",
 		"#past tr:nth-child(3)":       "node-160: 8 min the registry: 20 s",
 		"#fleet div:nth-child(2)":     "Read from registries 32.0 GiB 800 GiB in 30 days",
-		"#fleet div:nth-child(4)":     "node-042 too old to be asked",
+		"#fleet div:nth-child(4)":     "node-042 speaks another protocol",
 		"#cache tr:nth-child(2)":      "registry.example/team/app-3:v3", // the largest
 		"#mesh-totals div:last-child": "999 × v1.2.0, 1 × v1.1.0",
 	} {

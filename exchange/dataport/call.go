@@ -16,11 +16,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/meshproto"
 	"github.com/meshd-project/meshd/internal/sockets"
 )
 
 // CallProtocol is the id of the libp2p streams on which a node asks a peer to dial its data port.
-const CallProtocol protocol.ID = "/meshd/call/1"
+const CallProtocol protocol.ID = "/meshd/call/" + meshproto.Version
 
 const (
 	// callMark is the first byte of a call, and the answer to it. Neither TLS nor HTTP begins with

@@ -33,8 +33,8 @@
 //
 // Both ways give a bare connection, on which TLS or plaintext run from end to end as usual.
 //
-//	/meshd/call/1     → secret (16 bytes)
-//	/meshd/forward/1  → secret, length of a peer id (1 byte), the id  ← 0xca: call now
+//	/meshd/call/V     → secret (16 bytes)
+//	/meshd/forward/V  → secret, length of a peer id (1 byte), the id  ← 0xca: call now
 //	a call            → 0xca, 15 bytes of the secret's SHA-256        ← 0xca
 //
 // No request names an address. A node calls a member only at an address where it would dial that

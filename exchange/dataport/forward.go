@@ -14,12 +14,13 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/meshproto"
 	"github.com/meshd-project/meshd/internal/share"
 )
 
 // ForwardProtocol is the id of the libp2p streams on which a node asks a member for a connection
 // to a third one.
-const ForwardProtocol protocol.ID = "/meshd/forward/1"
+const ForwardProtocol protocol.ID = "/meshd/forward/" + meshproto.Version
 
 const (
 	maxForwarded   = 1024 // connections that a node forwards

@@ -14,11 +14,12 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
 // TicketProtocol is the id of the libp2p streams on which a node that allows plaintext issues
 // tickets.
-const TicketProtocol protocol.ID = "/meshd/ticket/1"
+const TicketProtocol protocol.ID = "/meshd/ticket/" + meshproto.Version
 
 const (
 	ticketLife  = time.Minute // from its issue

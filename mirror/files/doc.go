@@ -55,7 +55,7 @@
 // file's name and, as its origin, the node that knows its URL (originRef). A seed asks that node
 // for the URL and the version on a stream:
 //
-//	/meshd/file/1     one JSON object each way, of at most maxMessage bytes
+//	/meshd/file/V     one JSON object each way, of at most maxMessage bytes
 //	{"where": NAME}                → {"url": URL, "etag": …, "modified": …, "size": …}   or {}
 //	{"seal": NAME, "root": HEX}    → {"root": HEX}
 //	{"disprove": NAME, "root": HEX} → {}

@@ -15,11 +15,12 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
 // Protocol is the libp2p protocol for questions between nodes about files. Each stream carries one
 // question and one answer, which the package comment describes.
-const Protocol = "/meshd/file/1"
+const Protocol = "/meshd/file/" + meshproto.Version
 
 const (
 	maxMessage = 32 << 10 // bytes; a URL and its filter as JSON

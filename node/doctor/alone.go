@@ -29,7 +29,7 @@ func (n *Node) WhyAlone(ctx context.Context) *Check {
 // causeOfBeingAlone chooses among the results of checkMesh for a node without peers.
 func causeOfBeingAlone(checks []Check) Check {
 	for _, c := range checks {
-		if c.Level == Fail {
+		if c.Level == Fail || c.What == upgradeCheck {
 			return c
 		}
 	}

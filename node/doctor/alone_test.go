@@ -28,6 +28,7 @@ func TestCauseOfBeingAlone(t *testing.T) {
 		{"wrong key of the package", mesh{bootstrap: true, canJoin: true, answers: answer(p2p.ErrOtherKey)}, Fail, "mesh key", "`sudo meshd join` on this one"},
 		{"closed port", mesh{bootstrap: true, answers: answer(errors.New("i/o timeout"))}, Fail, "bootstrap", "firewalls"},
 		{"unknown name", mesh{bootstrap: true, answers: answer(noName)}, Fail, "bootstrap", "correct the name in"},
+		{"first upgraded node", mesh{bootstrap: true, answers: answer(nil), outdated: []string{"a (v1)"}}, Warn, "upgrade", "upgrade all hosts"},
 		{"peers have stopped", mesh{known: 1}, Fail, "peers", "start meshd on the other hosts"},
 	} {
 		t.Run(row.name, func(t *testing.T) {

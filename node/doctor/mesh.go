@@ -25,6 +25,8 @@ type mesh struct {
 	canJoin          bool   // `meshd join` writes the files that this node reads
 	otherVersion     string // not empty: the known members have another IP version
 
+	outdated []string // connected hosts that speak another protocol, with their versions
+
 	bootstrap bool               // --bootstrap is given
 	answers   []bootstrap.Answer // from its addresses
 
@@ -46,6 +48,7 @@ func (n *Node) checkMesh(ctx context.Context) []Check {
 		self: n.Host.ID(), revoked: revoked, keyFile: n.Config.P2P.MeshKey, advertised: n.Config.P2P.Advertise,
 		connected: n.Topology.Connected(), known: len(n.Topology.Members()), otherVersion: n.otherIPVersion(),
 		bootstrap: len(n.Config.P2P.Bootstrap) > 0, allowFile: n.Config.P2P.AllowPeers, canJoin: n.Config.UsesServiceFiles(),
+		outdated: n.outdatedHosts(),
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { m.survey = n.look(ctx) })
@@ -68,7 +71,7 @@ func (m *mesh) checks(seeds []Check) []Check {
 	if addr := m.otherKeyAt(); m.connected == 0 && addr != "" && !m.answered() {
 		return one(Fail, "mesh key", fmt.Sprintf("%s does not have the key in %s, so this node is alone", addr, m.keyFile), m.adviceForOtherKey())
 	}
-	out := slices.Concat(m.checkKeys(), m.checkPeers(), m.checkBootstrap(), m.checkAllowList())
+	out := slices.Concat(m.checkKeys(), m.checkPeers(), m.checkOutdated(), m.checkBootstrap(), m.checkAllowList())
 	if m.connected == 0 {
 		return append(out, seeds...)
 	}
@@ -132,6 +135,8 @@ func (m *mesh) checkPeers() []Check {
 		return one(OK, "peers", fmt.Sprintf("%d connected of %d known", m.connected, m.known), "")
 	case len(m.leftOut) > 0:
 		return one(Skipped, "peers", "none: see the allow list check", "")
+	case len(m.outdated) > 0:
+		return one(Skipped, "peers", "none: see the upgrade check", "")
 	case m.answered():
 		return one(Fail, "peers", "none, although the bootstrap node answers",
 			"wait a few seconds if this node has just started; else the others refuse "+m.self.String()+": look for it in their --allow-peers and /v1/revoked")

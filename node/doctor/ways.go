@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node/bootstrap"
+	"github.com/meshd-project/meshd/node/outdated"
 	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/node/topology"
 )
@@ -107,7 +108,8 @@ func (m *mesh) checkVanished() []Check {
 
 // checkSplit reports whether the mesh seems to have fallen apart.
 func (n *Node) checkSplit(context.Context) []Check {
-	return splitChecks(n.Zone.Name, n.Topology.Members(), n.Bootstrap.Lost(), time.Now())
+	lost := slices.DeleteFunc(n.Bootstrap.Lost(), func(m bootstrap.Saved) bool { return outdated.Is(n.Host, m.ID) })
+	return splitChecks(n.Zone.Name, n.Topology.Members(), lost, time.Now())
 }
 
 // splitChecks names the zones that are lost as a whole, or else the lost hosts if they are about

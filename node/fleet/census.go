@@ -17,12 +17,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/meshproto"
 	"github.com/meshd-project/meshd/internal/meshsize"
 	"github.com/meshd-project/meshd/node/topology"
 )
 
 // listProtocol is the libp2p protocol by which a node lists the members of its zone.
-const listProtocol protocol.ID = "/meshd/members/1"
+const listProtocol protocol.ID = "/meshd/members/" + meshproto.Version
 
 const (
 	censusTimeout = 2 * patience

@@ -7,11 +7,10 @@
 //
 // One JSON object each way on a stream of the libp2p host. The mesh key decides who may ask.
 //
-//	/meshd/fleet/1    Question → Answer
+//	/meshd/fleet/V    Question → Answer
 //
 // Questions name blobs by their names in the store, and answers have numbers and sentences, but no
-// names of images and no secrets. Fields are added, never renamed. A node of an earlier release does
-// not know the protocol, and is listed as such.
+// names of images and no secrets.
 //
 // # Who is asked
 //
@@ -19,7 +18,7 @@
 // zones (census.go), and names the zones from which it gets no list. The request is an empty stream,
 // and the response has a line of JSON for each member (list.go).
 //
-//	/meshd/members/1
+//	/meshd/members/V
 //
 // # Lost hosts
 //
@@ -38,7 +37,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -49,18 +47,18 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/multiformats/go-multistream"
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/blobid"
+	"github.com/meshd-project/meshd/internal/meshproto"
 	"github.com/meshd-project/meshd/node/history"
 	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/keep"
 )
 
 // Protocol is the libp2p protocol of the questions.
-const Protocol protocol.ID = "/meshd/fleet/1"
+const Protocol protocol.ID = "/meshd/fleet/" + meshproto.Version
 
 const (
 	atOnce      = 128 // members asked at a time; libp2p dials at most 160 addresses at once
@@ -85,7 +83,7 @@ type Question struct {
 	Kept bool `json:"kept,omitempty"`
 	// Traffic asks for Answer.Traffic.
 	Traffic bool `json:"traffic,omitempty"`
-	// Lost asks for Answer.Misses.
+	// Lost asks for Answer.Misses and Answer.Outdated.
 	Lost bool `json:"lost,omitempty"`
 	// About asks for Answer.Fates of the hosts with these peer ids.
 	About []string `json:"about,omitempty"`
@@ -107,14 +105,16 @@ type Answer struct {
 	Traffic *Traffic      `json:"traffic,omitempty"`
 	Misses  []Lost        `json:"misses,omitempty"`
 	Fates   []Fate        `json:"fates,omitempty"`
+
+	Outdated []Outdated `json:"outdated,omitempty"`
 }
 
 // Share is how much of an image is on a host.
 type Share struct {
 	Blobs int    `json:"blobs"`          // complete ones
 	Bytes int64  `json:"bytes"`          // those of incomplete ones included
-	Free  *int64 `json:"free,omitempty"` // bytes that meshd may still take of the disk; nil from older nodes
-	// Which says for each blob of the question whether it is complete. Older nodes leave it out.
+	Free  *int64 `json:"free,omitempty"` // bytes that meshd may still take of the disk; nil if unknown
+	// Which says for each blob of the question whether it is complete.
 	Which []bool `json:"which,omitempty"`
 	// Private has the positions in Which of the complete blobs that are not known to be public.
 	Private []int `json:"private,omitempty"`
@@ -252,13 +252,6 @@ func newHost(m topology.Member, a Answer, err error) Host {
 	h.Silent = "does not answer"
 	if errors.Is(err, errNotAsked) {
 		h.Silent = errNotAsked.Error()
-	}
-	var unknown multistream.ErrNotSupported[protocol.ID]
-	if errors.As(err, &unknown) {
-		h.Silent = "too old to be asked"
-		if m.Agent.Version != "" {
-			h.Silent = fmt.Sprintf("too old to be asked (%s)", m.Agent.Version)
-		}
 	}
 	return h
 }

@@ -55,7 +55,7 @@ func TestClosedPortsAreTrouble(t *testing.T) {
 	}
 }
 
-// Hosts that do not answer, or are too old to know the question, are listed by name.
+// Hosts that do not answer are listed by name.
 func TestAskNamesSilentHosts(t *testing.T) {
 	net, err := mocknet.FullMeshLinked(4)
 	if err != nil {
@@ -68,7 +68,7 @@ func TestAskNamesSilentHosts(t *testing.T) {
 	})()
 	defer Serve(h[3], func(context.Context, Question) Answer { return Answer{Host: strings.Repeat("x", maxAnswer)} })()
 	var members []topology.Member
-	for i, name := range []string{"new", "old", "endless"} {
+	for i, name := range []string{"new", "starting", "endless"} {
 		members = append(members, member(h[i+1].ID(), h[i+1].Addrs(), p2p.Agent{Host: name, Version: "v1"}))
 	}
 	members = append(members, member("gone", nil, p2p.Agent{Host: "gone"}))
@@ -76,7 +76,7 @@ func TestAskNamesSilentHosts(t *testing.T) {
 	for _, host := range Ask(t.Context(), h[0], members, Question{Blobs: []digest.Digest{"sha256:a"}}, open) {
 		got = append(got, fmt.Sprintf("%s: %s", host.Host, host.Silent))
 	}
-	if want := "new: , old: too old to be asked (v1), endless: does not answer, gone: does not answer"; strings.Join(got, ", ") != want {
+	if want := "new: , starting: does not answer, endless: does not answer, gone: does not answer"; strings.Join(got, ", ") != want {
 		t.Errorf("got %s\nwant %s", strings.Join(got, ", "), want)
 	}
 	if n := len(h[0].Network().Peers()); n != 0 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/node/bootstrap"
+	"github.com/meshd-project/meshd/node/outdated"
 	"github.com/meshd-project/meshd/node/topology"
 )
 
@@ -89,6 +90,8 @@ type Watch struct {
 	Hosts  func() []topology.Member // the members, and those that are gone
 	Admits func(peer.ID) bool
 	Memory Memory
+	// Outdated returns the connected hosts that speak another protocol. They are not lost.
+	Outdated func() []outdated.Peer
 
 	// elsewhere has the peer ids of absent hosts that are members according to the nodes that were
 	// last asked. In a large mesh a node knows only some hosts of other zones.
@@ -109,10 +112,13 @@ func (w *Watch) missed() (out []Lost) {
 	for _, m := range w.members() {
 		seeded[m.Zone], anySeed = seeded[m.Zone] || m.Seed, anySeed || m.Seed
 	}
+	others := w.Outdated()
 	for _, m := range w.Memory.Absent() {
 		hasSeed, hasMembers := seeded[m.Zone]
 		needed := m.Seed && (!anySeed || hasMembers && !hasSeed)
-		if m.Expected && (!m.Left || needed) && time.Since(m.Seen) < missFor && w.Admits(m.ID) {
+		isMissed := m.Expected && (!m.Left || needed) && time.Since(m.Seen) < missFor
+		isOutdated := slices.ContainsFunc(others, func(p outdated.Peer) bool { return p.ID == m.ID })
+		if isMissed && w.Admits(m.ID) && !isOutdated {
 			out = append(out, Lost{m.ID.String(), m.Host, m.Zone, m.Seed, m.Left, ageOf(m.Seen)})
 		}
 	}
@@ -134,6 +140,8 @@ func (w *Watch) Answer(q Question, a *Answer) {
 	}
 	if q.Lost {
 		a.Misses = w.Lost()
+		a.Outdated = w.listOutdated()
+		a.Outdated = a.Outdated[:min(len(a.Outdated), maxOutdated)]
 	}
 	if len(q.About) > 0 {
 		a.Fates = w.fates(q.About)
@@ -228,9 +236,11 @@ func (w *Watch) whomToAsk(lost []Lost) []topology.Member {
 	return append(near, others...)[:min(len(list), maxAsked)]
 }
 
-// AddLost adds a Host for each host that this node or one of hosts has lost. It needs the answers
-// of all hosts, because each node remembers only its neighbours, and a new node remembers nobody.
+// AddLost adds a Host for each host that this node or one of hosts has lost, or has found to be
+// outdated. It needs the answers of all hosts, because each node remembers only its neighbours, and
+// a new node remembers nobody.
 func (w *Watch) AddLost(ctx context.Context, hosts []Host) []Host {
+	hosts = w.addOutdated(hosts)
 	byID := make(map[string]Lost)
 	add := func(list []Lost) {
 		for _, l := range list {

@@ -2,6 +2,9 @@ package fleet
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +15,8 @@ import (
 
 	"github.com/meshd-project/meshd/dht/gossip"
 	"github.com/meshd-project/meshd/node/bootstrap"
+	"github.com/meshd-project/meshd/node/outdated"
+	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/node/topology"
 )
 
@@ -25,7 +30,28 @@ func (m *oneAbsent) WriteOff(_ peer.ID, at time.Time) { m.Expected, m.WrittenOff
 func newWatch(h host.Host, absent bootstrap.Saved, hosts ...topology.Member) *Watch {
 	return &Watch{
 		Host: h, Zone: "east", Memory: &oneAbsent{absent}, Admits: func(id peer.ID) bool { return id != "revoked" },
-		Hosts: func() []topology.Member { return append([]topology.Member(nil), hosts...) },
+		Outdated: func() []outdated.Peer { return nil },
+		Hosts:    func() []topology.Member { return append([]topology.Member(nil), hosts...) },
+	}
+}
+
+func TestOutdatedHostsAreListedOnceAndNotAsLost(t *testing.T) {
+	w := newWatch(nil, bootstrap.Saved{ID: "near", Expected: true, Seen: time.Now(), Zone: "west", Seed: true})
+	w.Outdated = func() []outdated.Peer {
+		return []outdated.Peer{{ID: "near", Agent: p2p.Agent{Host: "a", Version: "v1"}}}
+	}
+	if lost := w.Lost(); len(lost) > 0 {
+		t.Errorf("lost: %+v", lost)
+	}
+	var other Answer
+	w.Answer(Question{Lost: true}, &other)
+	other.Outdated = append(other.Outdated, Outdated{PeerID: "far", Host: "b"}, Outdated{PeerID: "upgraded meanwhile"})
+	var got []string
+	for _, h := range w.AddLost(t.Context(), []Host{{PeerID: "upgraded meanwhile", Answer: other}})[1:] {
+		got = append(got, fmt.Sprint(h.Host, h.Version, h.Zone, h.Seed, h.Lost, strings.Contains(h.Silent, "another protocol")))
+	}
+	if want := []string{"av1westtrue false true", "bfalse false true"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -70,7 +96,6 @@ func TestWitnessExplainsAnAbsence(t *testing.T) {
 		name   string
 		absent bootstrap.Saved
 		hosts  []topology.Member
-		old    bool // the witness does not know the question
 		lost   bool
 	}{
 		{name: "it misses the host too", absent: bootstrap.Saved{ID: id, Expected: true, Seen: after}, lost: true},
@@ -81,7 +106,6 @@ func TestWitnessExplainsAnAbsence(t *testing.T) {
 		{name: "forgotten before it was back", absent: bootstrap.Saved{ID: id, WrittenOff: before}, lost: true},
 		{name: "a member there", hosts: heard(after)},
 		{name: "it has not noticed the loss yet", hosts: heard(before), lost: true},
-		{name: "an earlier release", absent: bootstrap.Saved{ID: id, Left: true, Seen: after}, old: true, lost: true},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			net, err := mocknet.FullMeshConnected(2)
@@ -92,9 +116,7 @@ func TestWitnessExplainsAnAbsence(t *testing.T) {
 			h := net.Hosts()
 			witness := newWatch(h[1], row.absent, row.hosts...)
 			defer Serve(h[1], func(_ context.Context, q Question) (a Answer) {
-				if !row.old {
-					witness.Answer(q, &a)
-				}
+				witness.Answer(q, &a)
 				return a
 			})()
 			w := newWatch(h[0], bootstrap.Saved{ID: id, Expected: true, Seen: seen}, topology.Member{Member: gossip.Member{ID: h[1].ID()}, Connected: true})

@@ -5,6 +5,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
+
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
 // Agent is the version and host name that a node tells each peer about itself: in libp2p's
@@ -32,6 +34,12 @@ func AgentOf(peers peerstore.PeerMetadata, id peer.ID) Agent {
 	}
 	text, _ := said.(string)
 	return parseAgent(text)
+}
+
+// SpeaksOtherProtocol reports whether a peer has identified itself, and not with meshproto.Name.
+func SpeaksOtherProtocol(peers peerstore.PeerMetadata, id peer.ID) bool {
+	said, err := peers.Get(id, "ProtocolVersion")
+	return err == nil && said != meshproto.Name
 }
 
 func parseAgent(s string) Agent {

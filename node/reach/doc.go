@@ -9,7 +9,7 @@
 //
 // A node asks for a test by opening a stream, and gets one JSON object:
 //
-//	/meshd/reach/1   → {"control": true, "data": false, "strangers": ["10.0.0.4"],
+//	/meshd/reach/V   → {"control": true, "data": false, "strangers": ["10.0.0.4"],
 //	                    "from": "203.0.113.7", "control_at_from": true, "data_at_from": true}
 //
 // Strangers are the IP addresses from which somebody keeps connecting with another mesh key. A node

@@ -9,13 +9,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshd-project/meshd/internal/meshproto"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 const (
 	// demandProtocol has no messages. A node lists it in libp2p's identify if its host has a client
 	// that needs attestations.
-	demandProtocol = "/meshd/wants-attestations/1"
+	demandProtocol = "/meshd/wants-attestations/" + meshproto.Version
 	demandInterval = 2 * time.Second // between two looks for such a client or node
 )
 

@@ -10,6 +10,7 @@ import (
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/meshproto"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -18,8 +19,8 @@ var log = logging.Logger("meshd/copies")
 
 // The libp2p protocols of offers. They have the same messages.
 const (
-	Protocol        = "/meshd/copy/1"
-	PrivateProtocol = "/meshd/copy-private/1"
+	Protocol        = "/meshd/copy/" + meshproto.Version
+	PrivateProtocol = "/meshd/copy-private/" + meshproto.Version
 )
 
 const (

@@ -40,10 +40,9 @@
 //
 // # Protocols between nodes
 //
-//	/meshd/keep/1         {"wishes": [WISH, …], "horizon": VERSION}  → the other node's
-//	/meshd/keep/turn/2    the IDs of registry and image, 16 hex digits each → one byte: 1 if the
+//	/meshd/keep/V         {"wishes": [WISH, …], "horizon": VERSION}  → the other node's
+//	/meshd/keep/turn/V    the IDs of registry and image, 16 hex digits each → one byte: 1 if the
 //	                      node may begin. It closes the stream when it has ended.
-//	/meshd/keep/turn/1    the same without the IDs, for nodes that lack version 2
 //
 // Nodes that know none of them fulfil no wishes and pass none on. Nodes that know no horizon
 // have one wish for each image, the newest.

@@ -10,10 +10,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
 const (
-	protocol        = "/meshd/keep/1"
+	protocol        = "/meshd/keep/" + meshproto.Version
 	maxStreams      = 64 // served at the same time
 	exchangeTimeout = 5 * time.Second
 )

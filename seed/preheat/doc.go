@@ -40,7 +40,7 @@
 // not fetched again. If the owner crashes three times in a row while a job runs, the job fails
 // (package internal/crashes).
 //
-// # Protocol between nodes: /meshd/preheat/1
+// # Protocol between nodes: /meshd/preheat/V
 //
 // Nodes exchange lines of JSON on a stream of the libp2p host, so only members can take part. The
 // node that opens the stream sends one message of at most 48 MiB, with one of two fields. "fetch"
