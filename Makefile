@@ -32,7 +32,7 @@ export CGO_ENABLED = 0
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build release demo sim-goals sim-whole lab quick test test-all long-units long-simulations e2e-rest unit unit-rest simulations chart race fuzz programs releases e2e kube chaos worlds hosts histories bench lint vuln tidy generate check clean
+.PHONY: help build release demo sim-goals sim-whole lab quick test test-all long-units long-simulations e2e-rest unit unit-rest simulations chart race fuzz programs last-release e2e kube chaos worlds hosts histories bench lint vuln tidy generate check clean
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -68,9 +68,9 @@ quick: ## Check and test the packages that differ from main, without long tests 
 test: ## Run the unit tests and a short end-to-end path: minutes, without root or an installation
 	$(GO) build -ldflags '-s -w' -o bin/e2e/ $(SAMPLE_PROGRAMS)
 	MESHD_E2E_BUILT=1 $(GO) test -vet=off -p 4 -timeout 30m ./node ./exchange $(SAMPLES) $(UNITS)
-	@echo 'Passed. Left out: real runtimes, namespaces, earlier releases, packages, the browser, the chart and long simulations; `make test-all` runs them.'
+	@echo 'Passed. Left out: real runtimes, namespaces, upgrades, packages, the browser, the chart and long simulations; `make test-all` runs them.'
 
-test-all: test long-units long-simulations chart e2e-rest ## Run every test, also with real runtimes and earlier releases (as root: installs what they need)
+test-all: test long-units long-simulations chart e2e-rest ## Run every test, also with real runtimes and upgrades (as root: installs what they need)
 
 # These targets and chart run what `make test` leaves out.
 long-units:
@@ -113,8 +113,8 @@ programs:
 	  github.com/regclient/regclient/cmd/regctl github.com/versity/versitygw/cmd/versitygw github.com/moby/buildkit/cmd/buildkitd
 	GO=$(GO) .ci/runtimes
 
-releases:
-	$(GO) test -vet=off -count=1 -timeout 60m -run '^TestEarlierReleasesBuild$$' ./e2e/harness
+last-release:
+	$(GO) test -vet=off -count=1 -timeout 60m -run '^TestLastReleaseBuilds$$' ./e2e/harness
 
 e2e: programs ## Run only the end-to-end tests: registry, dockerd, containerd, podman, buildah, skopeo, crane and more
 	@.ci/install

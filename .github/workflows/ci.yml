@@ -22,7 +22,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The tests build earlier releases from the history.
+          fetch-depth: 0 # The tests build the last release from the history.
           persist-credentials: false
 
       - name: Make room for the build cache and the clients

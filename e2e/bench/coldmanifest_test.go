@@ -4,6 +4,7 @@ package bench
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -14,12 +15,14 @@ import (
 )
 
 // BenchmarkColdManifest measures how long a client waits for a manifest that no node has, among 300 light
-// members. An earlier release is the reference.
+// members. MESHD_BENCH_PROGRAM is the reference, if it is set. It has to speak the same protocol.
 func BenchmarkColdManifest(b *testing.B) {
 	const members, pullsPerRound = 300, 5
-	other := earlierProgram(b)
+	specs := []harness.NodeSpec{harness.NodeIn("a"), harness.NodeIn("a")}
+	other := os.Getenv("MESHD_BENCH_PROGRAM")
+	specs[1].Binary = other
 	m := harness.PrepareMesh(b, "--scrub-rate", "0")
-	m.Start(b, harness.NodeIn("a"), harness.NodeSpec{Zone: "a", Binary: other})
+	m.Start(b, specs...)
 	light := crowd.Start(b, crowd.Config{
 		Members: members, Zones: []string{"a"}, IP: m.Net.Host(100), MeshKey: filepath.Join(m.Dir, "mesh.key"),
 	})
@@ -41,8 +44,9 @@ func BenchmarkColdManifest(b *testing.B) {
 		}
 	}
 	b.Logf("%.0f ms", took)
-	table.Add(table.Row{
-		What: fmt.Sprintf("cold manifest among %d members", members), Unit: "ms",
-		Ours: median(took[0]), Reference: median(took[1]), ReferenceName: filepath.Base(other),
-	})
+	row := table.Row{What: fmt.Sprintf("cold manifest among %d members", members), Unit: "ms", Ours: median(took[0])}
+	if other != "" {
+		row.Reference, row.ReferenceName = median(took[1]), filepath.Base(other)
+	}
+	table.Add(row)
 }

@@ -33,6 +33,8 @@ type cloud struct {
 	*lab
 	away atomic.Bool // it answers 503
 	seen sync.Map    // the names that it was asked by, and "USER@IP" of those who have read blobs
+
+	beforeBlob atomic.Pointer[func()] // if set, it is called before each blob is sent
 }
 
 func newCloud(l *lab) *cloud {
@@ -75,6 +77,9 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		if ip, _, _ := net.SplitHostPort(r.RemoteAddr); r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/blobs/") {
 			c.seen.Store(user+"@"+ip, true)
+			if hook := c.beforeBlob.Load(); hook != nil {
+				(*hook)()
+			}
 		}
 		c.registry.ServeHTTP(w, r)
 	}

@@ -35,6 +35,7 @@ type lab struct {
 	key      string   // file of the mesh key
 	names    string   // file that all hosts have as /etc/hosts
 	env      []string // more environment variables for meshd
+	program  string   // the meshd of the hosts that are added from now on
 	cables   int
 	images   uint64
 }
@@ -49,6 +50,7 @@ func newLab(t *testing.T) *lab {
 	harness.NeedPrograms(t, "ip", "nft", "tc", "unshare")
 	l := &lab{t: t, registry: testbed.NewRegistry(), key: filepath.Join(t.TempDir(), "mesh.key")}
 	l.names = filepath.Join(t.TempDir(), "hosts")
+	l.program = harness.Meshd(t)
 	l.setNames("")
 	l.switches = l.namespace("switches")
 	l.addSwitch("core")
@@ -81,6 +83,7 @@ type host struct {
 	dir     string
 	cable   string       // the switch's end of eth0
 	http    *http.Client // connects from inside
+	program string
 	flags   []string
 	process *harness.Process
 
@@ -92,7 +95,7 @@ func (l *lab) namespace(name string) *host {
 	harness.Must(l.t, err)
 	l.t.Cleanup(ns.Close)
 	client := &http.Client{Transport: &http.Transport{DialContext: ns.DialContext, DisableKeepAlives: true}}
-	return &host{Namespace: ns, lab: l, name: name, dir: l.t.TempDir(), http: client}
+	return &host{Namespace: ns, lab: l, name: name, dir: l.t.TempDir(), http: client, program: l.program}
 }
 
 // host adds a host on the backbone.
@@ -161,7 +164,7 @@ func (h *host) start(flags ...string) *host {
 	cmd := exec.Command("unshare", append([]string{
 		"--uts", "--mount", "sh", "-ec", `echo $0 >/proc/sys/kernel/hostname; mount --bind "$1" /etc/hosts
 			[ -z "$2" ] || mount --bind "$2" /etc/resolv.conf; shift 2; exec "$@"`,
-		h.name, h.lab.names, h.resolvConf, harness.Meshd(t), "run", "--data-dir", h.dir,
+		h.name, h.lab.names, h.resolvConf, h.program, "run", "--data-dir", h.dir,
 		"--mesh-key", h.lab.key, "--registry", "docker.io=http://" + registryAddr,
 	}, h.flags...)...)
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + h.dir, "MESHD_ZONE=one"}, h.lab.env...)
