@@ -49,13 +49,9 @@ func pushMarked(t *testing.T, reg *origintest.Registry, repository, tag string) 
 	}
 }
 
-// A public and a private image are pulled, pinned and kept. No route shows the private one to a
-// client without the token, also not while it arrives. That includes routes which are added later.
-func TestAdminWithoutTokenShowsOnlyPublicImages(t *testing.T) {
-	t.Parallel()
-	reg := origintest.Start(t)
-	reg.RequireLogin("team/", secret)
-	public, private := pushMarked(t, reg, "open/app", "v1"), pushMarked(t, reg, "team/merger", "v1")
+// launchWithLogin starts a node that has credentials for reg, and returns a client with its token.
+func launchWithLogin(t *testing.T, reg *origintest.Registry) (*testNode, *client.Client) {
+	t.Helper()
 	c := testConfig(t, "")
 	login := filepath.Join(t.TempDir(), "login")
 	if err := os.WriteFile(login, []byte("me:secret\n"), 0o600); err != nil {
@@ -68,6 +64,39 @@ func TestAdminWithoutTokenShowsOnlyPublicImages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return n, root
+}
+
+// The node remembers a public tag, but would read the repository with its own credentials by now.
+func TestFleetShowsNoLayersOfRepositoryThatTurnedPrivate(t *testing.T) {
+	t.Parallel()
+	reg := origintest.Start(t)
+	old := pushMarked(t, reg, "team/app", "v1")
+	n, root := launchWithLogin(t, reg)
+	if status, body := get(t, n.mirrorURL(old.manifest)); status != http.StatusOK {
+		t.Fatalf("%d %s", status, body)
+	}
+	if status, body := get(t, n.adminURL("/v1/fleet?image="+old.name)); status != http.StatusOK {
+		t.Errorf("while it is public: %d %s", status, body)
+	}
+	reg.RequireLogin("team/", secret)
+	private := pushMarked(t, reg, "team/app", "v2")
+	if status, body := get(t, n.adminURL("/v1/fleet?image="+private.name)); status != http.StatusForbidden {
+		t.Errorf("without the token: %d %s", status, body)
+	}
+	if body, err := root.Get(t.Context(), "/v1/fleet?image="+private.name); !strings.Contains(string(body), private.marks[0]) {
+		t.Errorf("with the token: %s, %v", body, err)
+	}
+}
+
+// A public and a private image are pulled, pinned and kept. No route shows the private one to a
+// client without the token, also not while it arrives. That includes routes which are added later.
+func TestAdminWithoutTokenShowsOnlyPublicImages(t *testing.T) {
+	t.Parallel()
+	reg := origintest.Start(t)
+	reg.RequireLogin("team/", secret)
+	public, private := pushMarked(t, reg, "open/app", "v1"), pushMarked(t, reg, "team/merger", "v1")
+	n, root := launchWithLogin(t, reg)
 	rootSees := func(path string, marks ...string) func() bool {
 		return func() bool {
 			text, _ := root.Get(t.Context(), path)

@@ -170,14 +170,18 @@ func (a *API) blobsToFind(r *http.Request, name string) (*fleet.Image, []digest.
 	if err != nil {
 		return nil, nil, preheatError(err)
 	}
-	if !admin.Trusted(r) && !a.publicRepositories()[repositoryOf(request.Image.String())] {
-		return nil, nil, admin.Errorf(http.StatusForbidden, "this node does not know that everybody may see this image: ask with the admin token (sudo)")
+	needsToken := admin.Errorf(http.StatusForbidden, "this node does not know that everybody may see this image: ask with the admin token (sudo)")
+	if !a.namesFor(r)(request.Image.String()) {
+		return nil, nil, needsToken
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), pinTimeout)
 	defer cancel()
 	c, err := a.Preheat.ResolveImage(ctx, request) // most hosts that run an image lack its attestations
 	if err != nil {
 		return nil, nil, preheatError(err)
+	}
+	if c.Private && !admin.Trusted(r) { // the node has used its own credentials
+		return nil, nil, needsToken
 	}
 	image := &fleet.Image{Name: request.Image.String(), Blobs: len(c.Layers)}
 	for _, l := range c.Layers {

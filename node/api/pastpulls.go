@@ -55,14 +55,3 @@ func (a *API) getPastPulls(w http.ResponseWriter, r *http.Request) error {
 	}
 	return admin.WriteJSON(w, http.StatusOK, out)
 }
-
-func (a *API) publicRepositories() map[string]bool {
-	out, names := make(map[string]bool), a.names(false)
-	for _, root := range append(names.Roots, names.Spare...) {
-		out[repositoryOf(root.Name)] = true
-	}
-	for _, name := range names.Repositories {
-		out[name] = true
-	}
-	return out
-}
