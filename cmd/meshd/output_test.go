@@ -3,8 +3,10 @@ package main
 import (
 	"encoding/json"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -72,6 +74,25 @@ func TestDownloadToStandardOutputIsExact(t *testing.T) {
 	const file = foreignText + "\x00\xff\r\n\xc2"
 	if got, err := outputOf("get", "--alone", "-o", "-", "http://"+serve(t, http.StatusOK, file)+"/file"); got != file {
 		t.Errorf("got %q, error %q", got, err)
+	}
+}
+
+// The writers of a command cannot tell our line breaks from those of other hosts. Only
+// safetext.Fprintf can.
+func TestCommandsFormatThroughSafetext(t *testing.T) {
+	err := filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
+		isManPage := filepath.Dir(path) == "usage" // it has only our own text
+		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") || isManPage {
+			return err
+		}
+		code, err := os.ReadFile(path)
+		if strings.Contains(string(code), "fmt.Fprintf(") {
+			t.Errorf("%s calls fmt.Fprintf: use safetext.Fprintf", path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

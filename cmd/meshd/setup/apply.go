@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/unpack"
 )
 
@@ -58,7 +59,7 @@ func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) err
 	routes := c.probe(ctx, h, withCallersRoutes(ctx, h, clients, p.family, ""))
 	printRoutes(std.Out, routes)
 	if advice := unpack.Advice(h.root); advice != "" {
-		fmt.Fprintf(std.Out, "note: %s\n", advice)
+		safetext.Fprintf(std.Out, "note: %s\n", advice)
 	}
 	c.printNextStep(std, edits, routes)
 	if err := h.failureOf(routes); err != nil {
@@ -70,7 +71,7 @@ func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) err
 	if err := h.checkMirror(ctx); err != nil {
 		return err
 	}
-	fmt.Fprintf(std.Out, "the mirror on %s answers\n", h.local)
+	safetext.Fprintf(std.Out, "the mirror on %s answers\n", h.local)
 	printClients(std.Out, routes)
 	if c.Check == "" {
 		return nil
@@ -119,10 +120,10 @@ func (h host) failureOf(routes []Route) error {
 // makeEdit shows an edit and, without --dry-run, writes it.
 func (c *common) makeEdit(std cli.Streams, e edit) error {
 	if e.note != "" {
-		fmt.Fprintf(std.Out, "note: %s\n", e.note)
+		safetext.Fprintf(std.Out, "note: %s\n", e.note)
 	}
 	if e.changes() {
-		if _, err := std.Out.Write(e.diff()); err != nil {
+		if _, err := exact(std.Out).Write(e.diff()); err != nil {
 			return err
 		}
 	}
@@ -133,7 +134,7 @@ func (c *common) makeEdit(std cli.Streams, e edit) error {
 		return err
 	}
 	if e.backup && e.old != nil {
-		fmt.Fprintf(std.Out, "backup of the old file: %s\n", e.path+backupSuffix)
+		safetext.Fprintf(std.Out, "backup of the old file: %s\n", e.path+backupSuffix)
 	}
 	return nil
 }
@@ -158,7 +159,7 @@ func (c *common) printNextStep(std cli.Streams, edits []edit, routes []Route) {
 		fmt.Fprintln(std.Out, "no restart needed")
 	}
 	for _, command := range reloads {
-		fmt.Fprintf(std.Out, "then: %s\n", command)
+		safetext.Fprintf(std.Out, "then: %s\n", command)
 	}
 	if c.DryRun {
 		fmt.Fprintln(std.Out, "--dry-run: nothing was written")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // Command is `meshd setup`.
@@ -102,13 +103,13 @@ func (c *containerdCommand) setUp(ctx context.Context, std cli.Streams, h host) 
 // parts returns the parts for containerd, which reads the file config.
 func (c *containerdCommand) parts(h host, config string, notes io.Writer) ([]part, error) {
 	if h.isIPv6() {
-		fmt.Fprintf(notes, "note: containerd 1 cannot read the address %s in hosts.toml and ignores the mirror: give it a name or an IPv4 address as --mirror-addr\n", h.addr)
+		safetext.Fprintf(notes, "note: containerd 1 cannot read the address %s in hosts.toml and ignores the mirror: give it a name or an IPv4 address as --mirror-addr\n", h.addr)
 	}
 	if c.CertsDir != "" {
 		return hostsParts(h, []string{c.CertsDir}), h.checkNewFolders(h.path(c.CertsDir))
 	}
 	if config != c.Config {
-		fmt.Fprintf(notes, "note: the running containerd reads %[1]s, not %[2]s. Unless a program generates that file, run setup with --config %[1]s\n", config, c.Config)
+		safetext.Fprintf(notes, "note: the running containerd reads %[1]s, not %[2]s. Unless a program generates that file, run setup with --config %[1]s\n", config, c.Config)
 	}
 	return containerd(h, c.Config, notes)
 }
@@ -199,7 +200,7 @@ func (c *common) registries(ctx context.Context, std cli.Streams, h host, f regi
 		r.Insecure = sortedSet(insecure, r.NamedInsecure)
 		p.parts = append(p.parts, h.recordPart(containersRecord, r))
 	} else if unknown := r.unknownInsecure(insecure); len(unknown) > 0 {
-		fmt.Fprintf(c.notes(std), "note: the node may need root's permission to read without verified TLS: %s\n",
+		safetext.Fprintf(c.notes(std), "note: the node may need root's permission to read without verified TLS: %s\n",
 			newSystemRouter(ctx, h, p.family).allowInsecureCommand(unknown))
 	}
 	return c.apply(ctx, std, h, p)

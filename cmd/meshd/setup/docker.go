@@ -13,6 +13,7 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/textfile"
 )
 
@@ -104,7 +105,7 @@ func (c *dockerCommand) setUp(ctx context.Context, std cli.Streams, h host, daem
 	}
 	printDockerPrice(std.Out, h, old, r)
 	if daemon.HasBuilt() && c.changesWithoutRestart(parts, inUse) {
-		defer fmt.Fprintf(std.Out, "note: builds need a restart of docker, which stops running containers: %s. "+
+		defer safetext.Fprintf(std.Out, "note: builds need a restart of docker, which stops running containers: %s. "+
 			"Until then they keep their old route to the repositories that they have been using\n", inUse.restart)
 	}
 	p := plan{parts: parts, family: "docker", clients: func(h host) []client { return []client{dockerClient(ctx, h, inUse, daemon)} }}
@@ -227,7 +228,7 @@ func (d dockerSetup) mirrorParts(old, r record, proxies layer, notes io.Writer) 
 	p.unwanted = true
 	listed := slices.ContainsFunc(d.mirrors(), d.isMeshd)
 	if !listed {
-		fmt.Fprintf(notes, "note: dockerd has %s, so setup adds no mirror to %s. Make %s the first mirror where dockerd gets its mirrors from\n", d.settings.elsewhere, path, d.url())
+		safetext.Fprintf(notes, "note: dockerd has %s, so setup adds no mirror to %s. Make %s the first mirror where dockerd gets its mirrors from\n", d.settings.elsewhere, path, d.url())
 	}
 	return append([]part{p}, d.hostsParts(old, r, position{}, listed, notes)...)
 }

@@ -1,13 +1,13 @@
 package setup
 
 import (
-	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // With containerd's image store, the default since version 29, docker reads hosts.toml. But for each
@@ -23,7 +23,7 @@ func (d dockerSetup) hostsParts(old, r record, at position, listed bool, notes i
 	all := hostsPart(d.host, filepath.Join(d.install.certs, defaultFolder, hostsFile))
 	why := d.whyNoDefault()
 	if why != "" && !at.last {
-		fmt.Fprintf(notes, "note: setup writes no %s, because docker would ignore %s\n", all.path, why)
+		safetext.Fprintf(notes, "note: setup writes no %s, because docker would ignore %s\n", all.path, why)
 	}
 	all.unwanted = at.last || why != "" // a hosts.toml would come before the mirrors of daemon.json
 

@@ -15,6 +15,8 @@ import (
 	"syscall"
 
 	"github.com/tailscale/hujson"
+
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // podman, CRI-O and Apptainer look for a mirror's login under the mirror's address. So before that
@@ -48,10 +50,10 @@ func (h host) copyLogins(w io.Writer) {
 		copied, err := h.copyLoginsIn(f)
 		path := filepath.Join(f.dir, f.name)
 		if copied {
-			fmt.Fprintf(w, "copied the logins for %s to %s in %s\n", h.otherAddr(), h.addr, path)
+			safetext.Fprintf(w, "copied the logins for %s to %s in %s\n", h.otherAddr(), h.addr, path)
 		}
 		if err != nil {
-			fmt.Fprintf(w, "note: cannot copy the logins for %s in %s: %v. Its user has to log in at %s\n", h.otherAddr(), path, err, h.addr)
+			safetext.Fprintf(w, "note: cannot copy the logins for %s in %s: %v. Its user has to log in at %s\n", h.otherAddr(), path, err, h.addr)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // A user who has forgotten sudo gets only that message, without notes and diffs. But some users
@@ -62,6 +63,15 @@ func (o *heldOutput) release() {
 		_, _ = o.held.WriteTo(o.to) // a closed output fails the next Write too
 		o.held = nil
 	}
+}
+
+// exact returns the writer for a diff, which has to keep the line ends of its file. It is like
+// safetext.Exact, also for output that has been held and released.
+func exact(w io.Writer) io.Writer {
+	if out, ok := w.(*heldOutput); ok && out.held == nil {
+		w = out.to
+	}
+	return safetext.Exact(w)
 }
 
 // holdingOutput runs a setup. Its output appears after checkPermission, or else at its end. If the

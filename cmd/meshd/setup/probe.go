@@ -18,6 +18,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/mirroraddr"
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // Timeouts of the requests to the mirror.
@@ -45,7 +46,7 @@ func (h host) warnOfPlainPort(w io.Writer) {
 	if !isLoopback(h.local) || !mirroraddr.AnyUserMayListen(h.port()) {
 		return
 	}
-	fmt.Fprintf(w, "note: while meshd is stopped, any user of this host can listen on %s, get the clients' passwords and serve them images. "+
+	safetext.Fprintf(w, "note: while meshd is stopped, any user of this host can listen on %s, get the clients' passwords and serve them images. "+
 		"A privileged port prevents that (docs/ports.md)\n", h.local)
 }
 
@@ -90,7 +91,7 @@ func (c *common) checkPull(ctx context.Context, out io.Writer, h host, clients [
 			return err
 		}
 	}
-	fmt.Fprintf(out, "a pull of %s passes through it%s\n", image, conditionsOf(routes))
+	safetext.Fprintf(out, "a pull of %s passes through it%s\n", image, conditionsOf(routes))
 	return nil
 }
 
@@ -122,8 +123,8 @@ func (h host) fetchAs(ctx context.Context, route Route, image string, through na
 	case err == nil:
 		return nil
 	case route.PrivateWay.MissesMesh():
-		return fmt.Errorf("a pull of %s through %s: %w\nIf the image is private, its pulls bypass the mesh: %s. To change that: %s",
-			image, h.local, err, route.reasonOfClient(false), route.Remedy())
+		advice := fmt.Sprintf("If the image is private, its pulls bypass the mesh: %s. To change that: %s", route.reasonOfClient(false), route.Remedy())
+		return fmt.Errorf("a pull of %s through %s: %w\n%w", image, h.local, err, safetext.Block(safetext.Line(advice)))
 	}
 	return fmt.Errorf("a pull of %s through %s: %w", image, h.local, err)
 }

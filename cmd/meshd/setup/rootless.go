@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // hostLoopback is where a rootless docker with a network of its own reaches the host's loopback. In
@@ -48,7 +49,7 @@ func (h host) checkRootless(daemon daemons.Docker, notes io.Writer) error {
 	switch daemon.Network {
 	case daemons.HostNetwork:
 		if given {
-			fmt.Fprintf(notes, "note: this docker is in the host's network, so setup uses %s\n", h.forRootless(daemon.Network).addr)
+			safetext.Fprintf(notes, "note: this docker is in the host's network, so setup uses %s\n", h.forRootless(daemon.Network).addr)
 		}
 		return nil
 	case daemons.NoNetwork:
@@ -61,7 +62,7 @@ func (h host) checkRootless(daemon daemons.Docker, notes io.Writer) error {
 		}
 		fmt.Fprintln(notes, "note: "+closedNetworkAdvice)
 	}
-	fmt.Fprintf(notes, "note: this docker reaches the node at %s. Since 29.5, docker is in the host's network by default. "+
+	safetext.Fprintf(notes, "note: this docker reaches the node at %s. Since 29.5, docker is in the host's network by default. "+
 		"Run setup again right after that change, because this address is then another machine\n", hostLoopback)
 	return nil
 }

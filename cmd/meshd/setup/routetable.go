@@ -76,7 +76,7 @@ func printRemedies(out io.Writer, routes []Route) {
 		isLastStep := waits && r.Command != "" && r.User == "" // printNextStep prints it
 		if r.Remedy() != "" && !isLastStep && !slices.Contains(printed, line) {
 			printed = append(printed, line)
-			fmt.Fprintln(out, line)
+			safetext.Fprintf(out, "%s\n", line)
 		}
 	}
 }

@@ -2,12 +2,12 @@ package setup
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/mounts"
+	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
@@ -34,7 +34,7 @@ func (c *containerdCommand) keepUntilStopped(ctx context.Context, std cli.Stream
 			continue
 		}
 		if err := c.setUp(ctx, std, h); err != nil {
-			fmt.Fprintf(std.Err, "cannot set containerd up again: %v\n", err)
+			safetext.Fprintf(std.Err, "cannot set containerd up again: %v\n", err)
 		}
 	}
 	c.Undo = true
