@@ -222,14 +222,17 @@ func TestInvalidManifests(t *testing.T) {
 		wantStatus(t, w.do("GET", appPath+"manifests/fits"), 200)
 	})
 	t.Run("too many entries", func(t *testing.T) {
-		w := newWorld(t, Config{})
+		w, peers := withPeers(t, Config{})
 		data := `{"schemaVersion":2,"layers":[` + strings.Repeat("{},", 1_300_000) + `{}]}`
 		d := w.origin.repo("h.example", "team/app").put("latest", v1.MediaTypeImageManifest, []byte(data))
-		for _, reference := range []string{"latest", d.String()} {
-			rec := w.do("GET", appPath+"manifests/"+reference)
-			wantStatus(t, rec, 502)
-			if !strings.Contains(rec.Body.String(), "too many entries: the limit is 50000") {
-				t.Errorf("%s: %s", reference, rec.Body)
+		peers.held[d] = []byte(data)
+		for _, peers.alone = range []bool{true, false} {
+			for _, reference := range []string{"latest", d.String()} {
+				rec := w.do("GET", appPath+"manifests/"+reference)
+				wantStatus(t, rec, 502)
+				if !strings.Contains(rec.Body.String(), "too many entries: the limit is 50000") {
+					t.Errorf("%s: %s", reference, rec.Body)
+				}
 			}
 		}
 		if len(w.docs.docs) != 0 {
