@@ -162,7 +162,7 @@
 // host that requests such bytes again gets them from the origin, until two reads agree (reread.go).
 //
 // A file has no digest. Its pieces are trusted on their attested hashes, and Config.Seal finds out
-// whether nodes have different bytes under one name. That is treated like a digest mismatch.
+// whether other bytes belong to its name. That is treated like a digest mismatch.
 //
 // The package accepts only members as peers, ed25519 identities, digests that go-digest validates,
 // and blobs up to swarm.MaxBlobSize. Seeds are told the registry and repository of a blob. No URL

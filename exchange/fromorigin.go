@@ -92,6 +92,7 @@ type originFetch struct {
 	layout   swarm.Layout
 	restarts int          // of the pull, when the fetch started
 	reason   swarm.Reason // for the piece that is being read
+	again    bool         // as in OriginBody
 }
 
 // run reads from the origin and tells the core how that ended, unless the core has stopped it.
@@ -159,6 +160,10 @@ func (f *originFetch) readOrigin(ctx context.Context, authorization string) erro
 		return err
 	}
 	body.ReadCloser = closeOnce(body.ReadCloser)
+	if body.Again && f.Why == swarm.FirstCopy {
+		f.again = true
+		f.reason = swarm.Unverified
+	}
 	if size := f.pull.state.openedSize(); body.Size < 0 && size >= 0 {
 		body.ReadCloser, body.Size = &sizedBody{body.ReadCloser, size - body.Offset}, size
 	}

@@ -43,7 +43,7 @@ func originSupplier(why swarm.Reason) Supplier {
 func (f *originFetch) reasonFor(i swarm.PieceIndex) swarm.Reason {
 	switch p := f.pull; {
 	case f.Why != swarm.FirstCopy:
-	case p.offers.isLeftover(i):
+	case f.again, p.offers.isLeftover(i):
 		return swarm.Unverified
 	case f.mirrors.provedWrong.has(p.digest):
 		return swarm.PeersSentJunk

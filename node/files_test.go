@@ -176,7 +176,7 @@ func TestFilesThroughMesh(t *testing.T) {
 	}
 
 	t.Run("a public file is read once, by the seed", func(t *testing.T) {
-		defer s.link.SetLimit(rate.Inf) // only this file comes over a link like that of a real server
+		defer s.link.SetLimit(rate.Inf) // only this read comes over a link like that of a real server
 		var tags [2]string
 		n := copies(t, func() {
 			var both sync.WaitGroup
@@ -195,9 +195,11 @@ func TestFilesThroughMesh(t *testing.T) {
 		if got := seedRead(); got > size || got < size-readInRaces(a, b) { // a host passes on what it reads
 			t.Errorf("the seed read %d bytes", got)
 		}
-		again := copies(t, func() { must(t, a, s.URL+"/a.tar", gateway.FilterHeader, "token") })
-		if again != 0 {
-			t.Errorf("a second request took %.4f copies", again)
+		s.link.SetLimit(rate.Inf)
+		for i, want := range []float64{1, 0, 0} { // the first of these confirms the file
+			if got := copies(t, func() { must(t, []*testNode{a, b}[i%2], s.URL+"/a.tar", gateway.FilterHeader, "token") }); got != want {
+				t.Errorf("later request %d took %.4f copies, want %.0f", i+1, got, want)
+			}
 		}
 	})
 
@@ -230,10 +232,11 @@ func TestFilesThroughMesh(t *testing.T) {
 	t.Run("a private file needs its credentials", func(t *testing.T) {
 		before := seedRead()
 		n := copies(t, func() {
-			must(t, a, s.URL+"/private", "Authorization", "Bearer secret")
-			must(t, b, s.URL+"/private", "Authorization", "Bearer secret")
+			for _, n := range []*testNode{a, a, b} {
+				must(t, n, s.URL+"/private", "Authorization", "Bearer secret")
+			}
 		})
-		if n != 1 {
+		if n != 2 {
 			t.Errorf("%.4f copies", n)
 		}
 		for _, headers := range [][]string{nil, {"Authorization", "Bearer wrong"}} {

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/mirror/gateway"
 )
@@ -43,7 +45,11 @@ func TestRangesOfSignedLinks(t *testing.T) {
 	} {
 		before := s.sent.Load()
 		link := fmt.Sprintf("%s%s?sig=%d&Expires=%d", s.URL, row.path, i, time.Now().Add(row.lifetime).Unix())
-		_, body, err := row.node.getFile(t, "GET", link, gateway.FilterHeader, row.filter, "Range", byterange.Request(row.off, row.n))
+		headers := []string{gateway.FilterHeader, row.filter, "Range", byterange.Request(row.off, row.n)}
+		if row.path == "/f" { // without a digest, the second host would have to confirm the range
+			headers = append(headers, gateway.DigestHeader, digest.FromBytes(s.data).String())
+		}
+		_, body, err := row.node.getFile(t, "GET", link, headers...)
 		if sent := s.sent.Load() - before - 1; err != nil || !bytes.Equal(body, s.data[row.off:][:row.n]) || sent != row.sent {
 			t.Errorf("%s: %d bytes, %v; the origin sent %d, want %d", row.name, len(body), err, sent, row.sent)
 		}

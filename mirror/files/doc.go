@@ -6,13 +6,13 @@
 //
 //	Files.Stat            files.go        parses the URL and asks the origin for the version
 //	                                      (Probe); version.go gives it a name in the mesh
+//	  chooseRead          choose.go       without a digest, mirror/files/reads says which read serves it
 //	fileVersion.Open      open.go         has mirror/content read it, from the mesh or its server;
 //	                                      retain keeps its source for the mesh
 //	Files.Blob            origin.go       the exchange reads from the origin, here or on a seed
 //	  findSource          source.go       a seed asks the first node for the URL (askLocation),
 //	                                      and checks the answer (checkLocation)
-//	Files.Seal            seal.go         compares the content with that of other nodes (roots.go)
-//	  confirm             confirm.go      asks the origin which of two contents is right
+//	Files.Seal            seal.go         checks a complete file, and notes its content for reads
 //
 //	source.read           source.go       reads from the server; early.go keeps the answer to a signed URL,
 //	                                      and git.go checks small files of the hub
@@ -57,8 +57,6 @@
 //
 //	/meshd/file/V     one JSON object each way, of at most maxMessage bytes
 //	{"where": NAME}                → {"url": URL, "etag": …, "modified": …, "size": …}   or {}
-//	{"seal": NAME, "root": HEX}    → {"root": HEX}
-//	{"disprove": NAME, "root": HEX} → {}
 //
 // # Protection against request forgery
 //
@@ -70,20 +68,11 @@
 // the address itself is listed; a listed host name that resolves to one is not enough. Headers
 // are never sent to peers.
 //
-// # One content for all
+// # Files without a digest
 //
 // Without a digest, a node has to trust the members that read the file from its origin; they sign
-// each piece. An origin may have two contents under one validator, or a member may lie. To detect
-// that, a node that has all pieces sends their root to up to three nodes, chosen by rendezvous
-// hashing, which remember the first root for an hour. Clients that cannot trust the members should
-// request a digest.
-//
-// The first root may itself be from a bad response. So a node with another root reads the file
-// from the origin once more, in one response. If the bytes differ from its own copy, it drops that
-// copy. If they are the same, it has disproved the first root, and the nodes that remember the
-// root (the file's witnesses) forget it. A node also disproves its own root if the origin
-// contradicts it while a client is being served. The file then has another ETag on that node and
-// on the witnesses, so that If-Range does not resume there.
+// each piece. The origin may also send a bad response. So each read of such a file has a name of
+// its own, and serves later downloads only once another read has agreed (mirror/files/reads).
 //
 // # Lifecycle and concurrency
 //

@@ -16,10 +16,12 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/mirror/content"
+	"github.com/meshd-project/meshd/mirror/files/reads"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/seed/file"
 	"github.com/meshd-project/meshd/seed/route"
@@ -60,17 +62,15 @@ type Config struct {
 type Exchange interface {
 	Fetch(ctx context.Context, q fetch.Request, progress func(int64)) error
 	Pull(name digest.Digest) (exchange.Pull, bool)
+	HasRoom([]fetch.Request) bool
 }
 
 // Mesh is what Files needs of a complete node.
 type Mesh struct {
 	Host     host.Host
 	Exchange Exchange
-	// Members returns the connected members.
-	Members func() []peer.ID
-	// KnownToAll returns the nodes that all members of a large mesh know. This node may be among
-	// them. In a small mesh it returns none. The field may be nil.
-	KnownToAll func() []peer.ID
+	// Reads is for files without a digest.
+	Reads reads.Config
 	// Address returns a member's address to show to users, "" if unknown.
 	Address func(peer.ID) string
 	// Used is called for each file of the hub that a client has read and that is complete on this
@@ -81,7 +81,8 @@ type Mesh struct {
 // Files distributes plain files through the mesh. It implements gateway.Files.
 type Files struct {
 	cfg           Config
-	mesh          Mesh // may be read once joined is set
+	mesh          Mesh         // may be read once joined is set
+	reads         *reads.Table // likewise
 	joined        atomic.Bool
 	client        *file.Client // for all requests but those of the gateway
 	gatewayClient *file.Client // for the gateway, on connections of its own
@@ -96,7 +97,6 @@ type Files struct {
 	sources   *lru.Cache[digest.Digest, source]   // where the files of these names are read
 	conflicts *lru.Cache[digest.Digest, conflict] // files that have come with another content
 	git       *gitChecks
-	roots     *roots
 
 	mu   sync.Mutex
 	refs map[digest.Digest]int // how many open contents need the source of each file
@@ -105,18 +105,16 @@ type Files struct {
 // Limits of what is remembered. A source is a URL and some headers.
 const (
 	maxSources  = 2048
-	maxSeals    = 8192
-	sealTTL     = time.Hour
 	conflictTTL = time.Minute
-	maxStreams  = 1024 // streams of peers served at the same time; a whole mesh may ask one witness
+	maxStreams  = 1024 // streams of peers served at the same time
 )
 
 // New returns Files that give each client the file from its server, until Join.
 func New(cfg Config) *Files {
 	f := &Files{
 		cfg: cfg, refs: make(map[digest.Digest]int), sources: lrucache.New[digest.Digest, source](maxSources),
-		roots: newRoots(), conflicts: lrucache.New[digest.Digest, conflict](maxSources),
-		git: newGitChecks(), hasher: file.NewHasher(cfg.MeshKey),
+		conflicts: lrucache.New[digest.Digest, conflict](maxSources),
+		git:       newGitChecks(), hasher: file.NewHasher(cfg.MeshKey),
 	}
 	f.client = file.New(file.Config{Control: f.control(cfg.Allow.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})
 	f.gatewayClient = file.New(file.Config{Control: f.control(cfg.Gateway.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})
@@ -131,7 +129,12 @@ func New(cfg Config) *Files {
 // using f already.
 func (f *Files) Join(m Mesh) {
 	f.mesh = m
-	f.stop = ask.Serve(m.Host, Protocol, maxStreams, askTimeout, f.serve)
+	f.reads = reads.New(m.Reads)
+	stop := ask.Serve(m.Host, Protocol, maxStreams, askTimeout, f.serve)
+	f.stop = func() {
+		stop()
+		f.reads.Close()
+	}
 	f.joined.Store(true)
 }
 
@@ -169,6 +172,9 @@ func (f *Files) Stat(ctx context.Context, a gateway.Request) (gateway.File, erro
 		return nil, err
 	}
 	v.etag = v.tag()
+	if store.IsFile(v.name) {
+		v.chooseRead(ctx, a)
+	}
 	if err := f.checkConflict(v.name); err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
@@ -27,8 +28,10 @@ import (
 	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/verified"
 	"github.com/meshd-project/meshd/mirror/content"
+	"github.com/meshd-project/meshd/mirror/files/reads"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/seed/file"
 )
@@ -43,13 +46,6 @@ func newFiles(t testing.TB, allow string, members ...*Files) *Files {
 		t.Fatal(err)
 	}
 	c := Config{MeshKey: func() []byte { return []byte("key") }, Reader: content.NewReader(), Direct: &content.Direct{Limits: new(pace.Limits)}}
-	connected := func() []peer.ID {
-		var ids []peer.ID
-		for _, m := range members {
-			ids = append(ids, m.mesh.Host.ID())
-		}
-		return ids
-	}
 	if allow != "" {
 		host, err := file.ParseHost(allow)
 		if err != nil {
@@ -58,7 +54,7 @@ func newFiles(t testing.TB, allow string, members ...*Files) *Files {
 		c.Allow = file.Hosts{host}
 	}
 	f := New(c)
-	f.Join(Mesh{Host: h, Members: connected, Exchange: closedExchange{}})
+	f.Join(Mesh{Host: h, Exchange: closedExchange{}, Reads: alone(t, h)})
 	t.Cleanup(func() {
 		if err := errors.Join(f.Close(), h.Close()); err != nil {
 			t.Error(err)
@@ -70,6 +66,17 @@ func newFiles(t testing.TB, allow string, members ...*Files) *Files {
 		}
 	}
 	return f
+}
+
+// alone returns the settings with which a node chooses the reads of files by itself.
+func alone(t testing.TB, h host.Host) reads.Config {
+	s, err := store.Open(store.Config{Dir: t.TempDir(), MinFree: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	nobody := func() []peer.ID { return nil }
+	return reads.Config{Host: h, Store: s, Members: nobody, KnownToAll: nobody, Settled: func(context.Context) error { return nil }}
 }
 
 func request(t testing.TB, raw string, headers ...string) file.Request {
@@ -90,16 +97,17 @@ func request(t testing.TB, raw string, headers ...string) file.Request {
 // headers.
 func TestOnlyListedFilesAreShared(t *testing.T) {
 	v := file.Version{ETag: `"v"`, Size: 7}
+	const read = 77
 	knower := newFiles(t, "a.example")
 	seed := newFiles(t, "a.example", knower)
 	stranger := newFiles(t, "b.example", knower)
 	nobody := newFiles(t, "", knower)
-	name := func(r file.Request) digest.Digest { return store.File(r.Identity(v, knower.hasher)) }
+	name := func(r file.Request) digest.Digest { return reads.Name(store.File(r.Identity(v, knower.hasher)), read) }
 
 	good := request(t, "http://a.example/x?sig=1")
-	knower.retain(name(good), source{client: knower.client, request: good, version: v})
+	knower.retain(name(good), source{client: knower.client, request: good, version: v, readID: read, again: true})
 	k, err := seed.findSource(t.Context(), knower.originRef(), name(good))
-	if err != nil || k.request.URL.String() != "http://a.example/x?sig=1" || k.version != v || k.request.Hosts == nil {
+	if err != nil || k.request.URL.String() != "http://a.example/x?sig=1" || k.version != v || !k.again || k.request.Hosts == nil {
 		t.Errorf("%+v, %v", k, err)
 	}
 	for who, f := range map[string]*Files{"node that lists another host": stranger, "node that lists none": nobody} {
@@ -129,12 +137,14 @@ func TestOnlyListedFilesAreShared(t *testing.T) {
 	for what, p := range map[string]location{
 		"another file":    {URL: "http://a.example/other", ETag: v.ETag, Size: v.Size},
 		"another version": {URL: "http://a.example/x", ETag: `"w"`, Size: v.Size},
+		"another read":    {URL: "http://a.example/x", ETag: v.ETag, Size: v.Size, Read: 1},
 		"no version":      {URL: "http://a.example/x", Size: v.Size},
 		"another host":    {URL: "http://169.254.169.254/", ETag: v.ETag, Size: v.Size},
 		"a password":      {URL: "http://u:p@a.example/x", ETag: v.ETag, Size: v.Size},
 		"no URL":          {URL: "file:///etc/passwd", ETag: v.ETag, Size: v.Size},
 		"a header":        {URL: "http://a.example/x", ETag: "\"a\"\r\nX: y", Size: v.Size},
 	} {
+		p.Read += read
 		if k, err := seed.checkLocation(name(good), p); err == nil {
 			t.Errorf("%s: accepted %+v", what, k)
 		}
@@ -154,51 +164,6 @@ func TestPrivateRequestIsForgottenAfterUse(t *testing.T) {
 		f.release(name)
 		if f.sources.Contains(name) != stays {
 			t.Errorf("%s: kept %v", raw, !stays)
-		}
-	}
-}
-
-// Once a witness was told the root of a file, a node that cannot confirm another root gets
-// ErrSealed. Witnesses that do not answer are ignored.
-func TestConflictingContentsAreDetected(t *testing.T) {
-	a := newFiles(t, "")
-	b := newFiles(t, "", a)
-	name := store.File([]byte("x"))
-	if err := a.sealRoot(t.Context(), name, store.Hash{1}, nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.sealRoot(t.Context(), name, store.Hash{1}, nil); err != nil {
-		t.Errorf("same root: %v", err)
-	}
-	if err := b.sealRoot(t.Context(), name, store.Hash{2}, nil); !errors.Is(err, exchange.ErrSealed) {
-		t.Errorf("another root: %v", err)
-	}
-	if err := b.checkConflict(name); err != nil {
-		t.Errorf("after one bad response: %v", err)
-	}
-	cutOff := &fileVersion{files: b, name: name, info: file.Info{Version: file.Version{Size: 10}}}
-	if _, err := cutOff.Open(t.Context(), 5, 5); !errors.Is(err, exchange.ErrSealed) {
-		t.Errorf("the rest for a client with the wrong start: %v", err)
-	}
-	_ = b.sealRoot(t.Context(), name, store.Hash{2}, nil)
-	if err := b.checkConflict(name); !errors.Is(err, exchange.ErrSealed) {
-		t.Errorf("conflict not remembered: %v", err)
-	}
-	_ = a.mesh.Host.Network().ClosePeer(b.mesh.Host.ID())
-	if err := b.sealRoot(t.Context(), store.File([]byte("y")), store.Hash{1}, nil); err != nil {
-		t.Errorf("disconnected witness: %v", err)
-	}
-}
-
-// In a large mesh two nodes may have hardly any connected member in common.
-func TestNodesOfALargeMeshAskTheSameWitness(t *testing.T) {
-	seed := newFiles(t, "")
-	for i, want := range []error{nil, exchange.ErrSealed} {
-		f := newFiles(t, "", seed)
-		f.mesh.Members = nil
-		f.mesh.KnownToAll = func() []peer.ID { return []peer.ID{seed.mesh.Host.ID()} }
-		if err := f.sealRoot(t.Context(), store.File([]byte("x")), store.Hash{byte(i)}, nil); !errors.Is(err, want) {
-			t.Errorf("node %d: got %v, want %v", i, err, want)
 		}
 	}
 }
@@ -305,7 +270,7 @@ func TestConfiguredCAIsTrusted(t *testing.T) {
 	}
 	defer h.Close()
 	f := New(Config{RootCAs: func() *x509.CertPool { return roots }, Gateway: file.Hosts{listed}, MeshKey: func() []byte { return nil }})
-	f.Join(Mesh{Host: h})
+	f.Join(Mesh{Host: h, Reads: alone(t, h)})
 	defer f.Close()
 	for _, fromGateway := range []bool{false, true} {
 		if _, err := f.Stat(t.Context(), gateway.Request{URL: s.URL, Listed: fromGateway}); err != nil {
@@ -373,9 +338,7 @@ func TestFileWithDigest(t *testing.T) {
 func FuzzQuestion(f *testing.F) {
 	files := newFiles(f, "a.example")
 	f.Add([]byte(`{"where":"sha256:` + strings.Repeat("0", 64) + `"}`))
-	f.Add([]byte(`{"seal":"` + store.File(nil).String() + `","root":"` + strings.Repeat("0", 64) + `"}`))
-	f.Add([]byte(`{"disprove":"` + store.File(nil).String() + `","root":"` + strings.Repeat("0", 64) + `"}`))
-	f.Add([]byte(`{"seal":"x","where":"y"}`))
+	f.Add([]byte(`{"where":"y"}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var q question
 		if readMessage(bytes.NewReader(raw), &q) != nil {
@@ -450,6 +413,8 @@ type closedExchange struct {
 	Exchange
 	pull func(digest.Digest) (exchange.Pull, bool)
 }
+
+func (closedExchange) HasRoom([]fetch.Request) bool { return true }
 
 func (x closedExchange) Pull(d digest.Digest) (exchange.Pull, bool) { return x.pull(d) }
 

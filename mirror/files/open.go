@@ -56,21 +56,22 @@ func (v *fileVersion) link() *content.Link {
 
 // Open implements gateway.File.
 func (v *fileVersion) Open(ctx context.Context, off, n int64) (_ send.Content, err error) {
-	check := v.files.checkConflict
-	resumes := off > 0 && off+n == v.info.Size && !v.source.hub
-	if resumes {
-		check = v.files.checkResume
-	}
-	if err := check(v.name); err != nil {
+	if err := v.files.checkConflict(v.name); err != nil {
 		return nil, err
 	}
-	o := &openFile{version: v, resumes: resumes}
+	o := &openFile{version: v}
 	read := content.Read{Request: v.request(), Git: v.source.git.certain(), Link: v.link(), Origin: o, BeforeMesh: o.retain}
 	if n >= 0 && n < read.Size {
 		read.Ranges = []byterange.Span{{Off: off, Len: n}}
 		v.source.early.close()
 		v.source.early = nil
 		v.source.ranges = true
+	}
+	if d := v.download; d != nil {
+		d.Open(len(read.Ranges) > 0)
+		if d.NeedsItsRead && len(read.Ranges) > 0 {
+			read.From &^= fetch.Direct
+		}
 	}
 	o.Content, err = v.files.cfg.Reader.Open(ctx, read)
 	if errors.Is(err, verified.ErrMismatch) { // it may have been just one bad response
@@ -94,9 +95,9 @@ func (v *fileVersion) Open(ctx context.Context, off, n int64) (_ send.Content, e
 type openFile struct {
 	*content.Content
 	version  *fileVersion
-	resumes  bool        // the client may have the start of the file from an earlier response
-	retained bool        // the mesh may read the file with this client's URL and headers
-	header   http.Header // of the server's response, if that may be about another version
+	got      byterange.Run // what the client has got in a complete response
+	retained bool          // the mesh may read the file with this client's URL and headers
+	header   http.Header   // of the server's response, if that may be about another version
 }
 
 func (o *openFile) retain() {
@@ -107,6 +108,9 @@ func (o *openFile) retain() {
 }
 
 func (o *openFile) release() {
+	if d := o.version.download; d != nil {
+		d.Close(o.got)
+	}
 	if o.retained {
 		o.version.files.release(o.version.name)
 	}
@@ -154,31 +158,14 @@ func (o *openFile) Header() http.Header {
 // WriteRange implements send.Content.
 func (o *openFile) WriteRange(ctx context.Context, w io.Writer, off, n int64) error {
 	v := o.version
-	if o.resumes && store.IsFile(v.name) {
-		w = sameTagWriter{w, v}
-	}
 	err := o.Content.WriteRange(ctx, w, off, n)
-	if errors.Is(err, exchange.ErrRestarted) {
-		v.files.unseal(context.WithoutCancel(ctx), v.name)
+	if err == nil {
+		o.got = byterange.Run{Off: off, End: off + n}
 	}
 	if errors.Is(err, verified.ErrMismatch) && o.IsStored() {
 		v.files.refuse(v.name)
 	}
 	return clientError(err)
-}
-
-// sameTagWriter fails once the file has another ETag than the client was told. The client may then
-// have the start of a content that was disproved.
-type sameTagWriter struct {
-	to      io.Writer
-	version *fileVersion
-}
-
-func (w sameTagWriter) Write(p []byte) (int, error) {
-	if w.version.tag() != w.version.etag {
-		return 0, exchange.ErrSealed
-	}
-	return w.to.Write(p)
 }
 
 // Close implements send.Content.

@@ -2,7 +2,6 @@ package files
 
 import (
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,9 +12,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/meshproto"
+	"github.com/meshd-project/meshd/mirror/files/reads"
 )
 
 // Protocol is the libp2p protocol for questions between nodes about files. Each stream carries one
@@ -27,17 +26,12 @@ const (
 	askTimeout = 3 * time.Second
 )
 
-// question is the message that opens a stream. One of its names is set. Where asks for the
-// location of a file. Seal tells a witness the root of a file, and asks for the first root that it
-// was told. Disprove tells a witness that the origin has contradicted a root.
+// question is the message that opens a stream. It asks for the location of a file.
 type question struct {
-	Where    digest.Digest `json:"where,omitempty"`
-	Seal     digest.Digest `json:"seal,omitempty"`
-	Disprove digest.Digest `json:"disprove,omitempty"`
-	Root     string        `json:"root,omitempty"` // hex
+	Where digest.Digest `json:"where"`
 }
 
-// location says where and how to read a file: it is the answer to a question with Where. The zero
+// location says where and how to read a file: it is the answer to a question. The zero
 // value means that the node does not know the file or may not tell.
 type location struct {
 	URL      string   `json:"url,omitempty"`
@@ -45,12 +39,8 @@ type location struct {
 	ETag     string   `json:"etag,omitempty"`
 	Modified string   `json:"modified,omitempty"`
 	Size     int64    `json:"size,omitempty"`
-}
-
-// sealAnswer is the answer to a question with Seal: the first root that the node was told for the
-// file.
-type sealAnswer struct {
-	Root string `json:"root"`
+	Read     reads.ID `json:"read,omitempty"`
+	Again    bool     `json:"again,omitempty"`
 }
 
 // readMessage reads one JSON object, and returns an error if it has unknown fields.
@@ -100,34 +90,11 @@ func (f *Files) serve(_ context.Context, _ peer.ID, s io.ReadWriter) error {
 var errQuestion = errors.New("invalid message about a file")
 
 // answer returns the answer to a question.
-func (f *Files) answer(q question) (any, error) {
-	if q.Where != "" {
-		if q.Seal != "" || q.Disprove != "" || q.Where.Validate() != nil {
-			return nil, errQuestion
-		}
-		return f.locationOf(q.Where), nil
+func (f *Files) answer(q question) (location, error) {
+	if q.Where.Validate() != nil {
+		return location{}, errQuestion
 	}
-	root, err := parseRoot(q.Root)
-	if err != nil {
-		return nil, err
-	}
-	switch {
-	case q.Disprove == "" && store.IsFile(q.Seal):
-		first := f.roots.witness(q.Seal, root)
-		return sealAnswer{hex.EncodeToString(first[:])}, nil
-	case q.Seal == "" && store.IsFile(q.Disprove):
-		f.roots.disprove(q.Disprove, root)
-		return struct{}{}, nil
-	}
-	return nil, errQuestion
-}
-
-func parseRoot(text string) (store.Hash, error) {
-	root, err := hex.DecodeString(text)
-	if err != nil || len(root) != len(store.Hash{}) {
-		return store.Hash{}, errQuestion
-	}
-	return store.Hash(root), nil
+	return f.locationOf(q.Where), nil
 }
 
 // locationOf returns the URL and version of a file, if members may know them.
@@ -139,5 +106,6 @@ func (f *Files) locationOf(name digest.Digest) location {
 	return location{
 		URL: src.request.URL.String(), Filter: src.request.Filter,
 		ETag: src.version.ETag, Modified: src.version.Modified, Size: src.version.Size,
+		Read: src.readID, Again: src.again,
 	}
 }

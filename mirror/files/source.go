@@ -12,6 +12,7 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/mirror/files/reads"
 	"github.com/meshd-project/meshd/seed/file"
 )
 
@@ -29,6 +30,10 @@ type source struct {
 	spare    *spareRequest // nil unless a client with a token is reading a public file of the hub
 	git      gitName       // zero unless it is a small file of the hub
 	begun    *atomic.Bool  // the hub has sent a part of the file, or no client waits for it
+
+	// For a plain file without a digest:
+	readID reads.ID
+	again  bool // the version has been read before
 }
 
 // isPrivate reports whether the server may refuse the file to other callers.
@@ -68,6 +73,7 @@ func (s source) read(ctx context.Context, name digest.Digest, off, n int64) (exc
 	if whole {
 		out.ReadCloser = s.checkGit(body)
 	}
+	out.Again = s.again
 	return out, nil
 }
 
@@ -199,7 +205,7 @@ func (f *Files) checkLocation(name digest.Digest, loc location) (source, error) 
 		return source{}, err
 	}
 	v := file.Version{ETag: loc.ETag, Modified: loc.Modified, Size: loc.Size}
-	if f.cfg.Hub.has(r) && !store.IsFile(name) && !f.isAt(name, r, v) {
+	if f.cfg.Hub.has(r) && !store.IsFile(name) && !f.isAt(name, r, v, loc.Read) {
 		return source{client: f.hubClient, request: r, version: file.Version{Size: loc.Size}, hub: true}, nil
 	}
 	r.Hosts = f.cfg.Allow
@@ -210,16 +216,19 @@ func (f *Files) checkLocation(name digest.Digest, loc location) (source, error) 
 		return source{}, fmt.Errorf("%s: %w", r, file.ErrRefused)
 	case v.Check() != nil:
 		return source{}, fmt.Errorf("%w: %w", errUnknownFile, v.Check())
-	case !f.isAt(name, r, v):
+	case !f.isAt(name, r, v, loc.Read):
 		return source{}, fmt.Errorf("%s: %w: the location is of another file", r, errUnknownFile)
 	}
-	return source{client: f.client, request: r, version: v}, nil
+	if store.IsFile(name) {
+		f.reads.Expect(store.File(r.Identity(v, f.hasher)), loc.Read)
+	}
+	return source{client: f.client, request: r, version: v, readID: loc.Read, again: loc.Again}, nil
 }
 
-// isAt reports whether a request and a version lead to the plain file of this name.
-func (f *Files) isAt(name digest.Digest, r file.Request, v file.Version) bool {
+// isAt reports whether a request, a version and a read lead to the plain file of this name.
+func (f *Files) isAt(name digest.Digest, r file.Request, v file.Version, read reads.ID) bool {
 	if store.IsFile(name) {
-		return v.Strong() && store.File(r.Identity(v, f.hasher)) == name
+		return v.Strong() && reads.Name(store.File(r.Identity(v, f.hasher)), read) == name
 	}
 	content, _ := store.Content(name)
 	own, err := store.Scoped(f.registryOf(r), content)

@@ -3,7 +3,6 @@ package files
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"net/http"
 
@@ -11,6 +10,7 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/mirror/files/reads"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/seed/file"
@@ -18,6 +18,8 @@ import (
 
 // fileVersion is one version of a file. It implements gateway.File.
 type fileVersion struct {
+	download *reads.Download // nil unless the mesh shares the version without a digest
+
 	files  *Files
 	source source
 	info   file.Info
@@ -69,22 +71,11 @@ func (v *fileVersion) Info() gateway.Info {
 // tag returns the version's ETag, which is the same on every node. It is not the name in the mesh,
 // because that would give access to the file. A version without a strong validator has no ETag,
 // even if its digest is known, because the digest is verified only at the end.
-//
-// The ETag changes when this node learns that a content was disproved. So a client that has the
-// start of that content, and resumes with If-Range, gets the whole file again.
 func (v *fileVersion) tag() string {
-	if v.source.hub {
-		return v.etag
-	}
 	if !v.source.version.Strong() {
 		return ""
 	}
-	tag := v.source.request.Tag(v.source.version, v.files.hasher)
-	if root, ok := v.files.roots.disproved.Get(v.name); ok {
-		sum := sha256.Sum256(append([]byte(tag), root[:]...))
-		return hex.EncodeToString(sum[:len(tag)/2])
-	}
-	return tag
+	return v.source.request.Tag(v.source.version, v.files.hasher)
 }
 
 // Waiting implements gateway.File. For files that are not shared it returns the zero value.

@@ -20,6 +20,8 @@ type Request struct {
 	Digest      string   // of the file, ALGORITHM:HEX; "" if the client knows none
 	Listed      bool     // allow only hosts that the node's configuration lists for the gateway
 	Extent      Extent   // set by Handler.Serve
+	// Conditions has the client's Range and If-* headers. Handler.Serve sets it, and applies them.
+	Conditions http.Header
 }
 
 // Extent says how much of a file a client asks for.

@@ -169,6 +169,8 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, q Request) {
 	}
 	defer release()
 	q.Extent = extentOf(r)
+	q.Conditions = r.Header.Clone()
+	maps.DeleteFunc(q.Conditions, func(name string, _ []string) bool { return name != "Range" && !strings.HasPrefix(name, "If-") })
 	err := h.serve(w, r, func(ctx context.Context) (File, error) { return h.files.Stat(ctx, q) })
 	if err != nil {
 		h.fail(w, r, err)

@@ -61,32 +61,6 @@ type sink interface {
 
 func (p *part) position() (int64, string) { return p.off, p.tag }
 
-// pipe is a sink that cannot discard what was written.
-type pipe struct {
-	w   io.Writer
-	off int64
-	tag string
-}
-
-func (p *pipe) Write(b []byte) (int, error) {
-	n, err := p.w.Write(b)
-	p.off += int64(n)
-	if err != nil {
-		err = &Error{Code: ExitDisk, Err: err}
-	}
-	return n, err
-}
-
-func (p *pipe) position() (int64, string) { return p.off, p.tag }
-
-func (p *pipe) restart(tag string) error {
-	if p.off > 0 {
-		return &Error{Code: ExitChanged, Err: errors.New("the file has changed after a part of it was written to the output")}
-	}
-	p.tag = tag
-	return nil
-}
-
 // Run downloads the file. Its errors are of type *Error.
 func (j *Job) Run(ctx context.Context) (err error) {
 	j.began = time.Now()
@@ -146,6 +120,9 @@ func (j *Job) download(ctx context.Context, s sink) error {
 		restarted, err := j.attempt(ctx, s, sum)
 		if restarted {
 			versions++
+		}
+		if p, ok := s.(*pipe); ok && err == nil && p.off < p.sent {
+			return errPipeChanged()
 		}
 		if err == nil {
 			return sum.verify()
