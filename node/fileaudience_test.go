@@ -78,7 +78,8 @@ func TestVaryEntersTheNameOfAFile(t *testing.T) {
 			if err != nil || string(body) != want {
 				t.Fatalf("got %q, want %q: %v", body, want, err)
 			}
-			tags[resp.Header.Get("ETag")] = want
+			version, _, _ := strings.Cut(resp.Header.Get("ETag"), "-") // the rest names the read
+			tags[version] = want
 		}
 	}
 	if len(tags) != 4 {

@@ -62,7 +62,9 @@ func TestBlobGivesWayToItsClient(t *testing.T) {
 				t.Cleanup(func() { resp.Body.Close() })
 				return resp.Body
 			}
-			harness.Must(t, harness.CheckBytes(node.Name, get(), want))
+			for range 2 { // the second read confirms a file
+				harness.Must(t, harness.CheckBytes(node.Name, get(), want))
+			}
 
 			if kind == "wrong rest" {
 				files.Data[size-1] ^= 1

@@ -81,9 +81,11 @@ func (e *episode) newBaits(g *registry) []bait {
 
 // lay brings a bait to the bad peer, damages it there, and removes the seed's good copy.
 func (e *episode) lay(b bait) {
-	if err := e.try(e.bad, b.whole, patience); err != nil {
-		e.errorf("a pull failed before the fault: %v", err)
-		return
+	for range 2 { // the second read confirms a file
+		if err := e.try(e.bad, b.whole, patience); err != nil {
+			e.errorf("a pull failed before the fault: %v", err)
+			return
+		}
 	}
 	var path string
 	e.await("the file of "+b.name+" at the bad peer", func() bool {

@@ -9,8 +9,9 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-// TestCompressedObjectBySignedLinks: two hosts get an object that is stored compressed, in ranges and
-// with a new signature for each. They get its bytes and its encoding, and the bucket sends one copy.
+// TestCompressedObjectBySignedLinks: three hosts in turn get an object that is stored compressed, in ranges and
+// with a new signature for each. They get its bytes and its encoding. The object has no digest, so the
+// bucket sends two copies.
 func TestCompressedObjectBySignedLinks(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
@@ -22,7 +23,7 @@ func TestCompressedObjectBySignedLinks(t *testing.T) {
 	}))
 	t.Cleanup(bucket.Close)
 	m := &harness.Mesh{Net: network, Origin: bucket.URL, Dir: t.TempDir(), Flags: []string{"--gateway-allow", bucket.Listener.Addr().String()}}
-	m.Start(t, harness.NodeIn("east"), harness.NodeIn("east"))
+	m.Start(t, harness.NodeIn("east"), harness.NodeIn("east"), harness.NodeIn("east"))
 	copies := s.Copies(func() {
 		for i, n := range m.Nodes {
 			for off := 0; off < len(s.Data); off += harness.MiB {
@@ -35,7 +36,7 @@ func TestCompressedObjectBySignedLinks(t *testing.T) {
 			}
 		}
 	})
-	if copies > 1.3 {
+	if copies < 2 || copies > 2.3 {
 		t.Errorf("the bucket sent %.2f copies", copies)
 	}
 }

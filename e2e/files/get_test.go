@@ -14,12 +14,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/e2e/harness"
+	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
 // Eight nodes download a file at the same time, and the server sends it once. If the server gives
 // neither ETag nor Last-Modified, nodes cannot tell versions of the file apart, so it sends the
-// file to each node.
+// file to each node. Later downloads of a file without a digest cost one more copy in all.
 func TestFileLeavesServerOnce(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
@@ -39,8 +42,11 @@ func TestFileLeavesServerOnce(t *testing.T) {
 		{"/chunked/a", nil, 1},
 		{"/secret/a", []string{"-H", "X-Token: secret"}, 1},
 		{"/plain/a", nil, 8},
+		{"/etag/a", nil, 1},
+		{"/etag/a", nil, 0},
 	} {
 		size, before := int64(len(s.Data)), m.Races(t)
+		s.StartTogether(len(m.Nodes))
 		n := s.Copies(func() {
 			var gets []func() error
 			for _, n := range m.Nodes {
@@ -137,6 +143,8 @@ func TestGetCommand(t *testing.T) {
 		for ev := (event{}); ev.Event != "progress" || ev.Done < harness.MiB; {
 			harness.Must(t, dec.Decode(&ev))
 		}
+		// Without a digest, only a read that the node has finished can be resumed.
+		testkit.Eventually(t, "the node to have the file", func() bool { return len(n.Status(t).Pulls) == 0 })
 		harness.Must(t, cmd.Process.Signal(syscall.SIGINT))
 		_, _ = io.Copy(io.Discard, pipe)
 		var exit *exec.ExitError
@@ -157,7 +165,8 @@ func TestGetCommand(t *testing.T) {
 		s.Rate.Store(8 * harness.MiB)
 		defer s.Rate.Store(0)
 		killed := filepath.Join(dir, "killed")
-		cmd := n.GetCommand(ctx, t, "-o", killed, s.URL("/etag/killed"))
+		args := []string{"-o", killed, "--digest", digest.FromBytes(s.Data).String(), s.URL("/etag/killed")}
+		cmd := n.GetCommand(ctx, t, args...)
 		harness.Must(t, cmd.Start())
 		before := s.Sent.Load()
 		for s.Sent.Load()-before < 4*harness.MiB {
@@ -165,7 +174,7 @@ func TestGetCommand(t *testing.T) {
 		}
 		harness.Must(t, cmd.Process.Kill())
 		_ = cmd.Wait()
-		if text, err := n.GetCommand(ctx, t, "-o", killed, s.URL("/etag/killed")).CombinedOutput(); err != nil {
+		if text, err := n.GetCommand(ctx, t, args...).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, text)
 		}
 		sameFile(t, killed, s.Data)

@@ -31,6 +31,8 @@ type FileServer struct {
 
 	requests atomic.Int64 // for /etags/…
 
+	together atomic.Pointer[barrier]
+
 	half    sync.Once
 	Halfway chan struct{} // closed when half of a /chunked/… file has been sent
 }
@@ -70,6 +72,9 @@ func (s *FileServer) URL(path string) string { return "http://" + s.Addr + path 
 //	/secret/   like /etag/, only for requests with the header "X-Token: secret"
 //	/missing/  with 404
 func (s *FileServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if b := s.together.Load(); b != nil && r.Method == http.MethodHead {
+		b.await(r.Context())
+	}
 	cw := &countedWriter{ResponseWriter: w, s: s}
 	kind, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	modified := time.Time{}
@@ -110,6 +115,30 @@ func (s *FileServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	http.ServeContent(cw, r, "", modified, bytes.NewReader(s.Data))
+}
+
+// StartTogether holds up the next n HEAD requests until all have come. So n downloads run at the
+// same time, however long their programs take to start.
+func (s *FileServer) StartTogether(n int) {
+	b := &barrier{open: make(chan struct{})}
+	b.missing.Store(int64(n))
+	s.together.Store(b)
+}
+
+// barrier opens when a number of requests have come.
+type barrier struct {
+	missing atomic.Int64
+	open    chan struct{}
+}
+
+func (b *barrier) await(ctx context.Context) {
+	if b.missing.Add(-1) == 0 {
+		close(b.open)
+	}
+	select {
+	case <-b.open:
+	case <-ctx.Done():
+	}
 }
 
 // countedWriter sends an answer no faster than Rate and Line of the FileServer allow, and adds its

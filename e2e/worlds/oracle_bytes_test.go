@@ -149,8 +149,8 @@ func (r record) firstCopy(layer *blob) int64 {
 
 // checkOneCopy: a layer that the mesh has room for leaves its source once in all steps together.
 // Clients that read little of it may add what they cost, and a pull of the whole layer reads again
-// what range clients have left unverified. A bad response costs one copy, and a second if a host
-// suspects another that pulls the layer too.
+// what range clients have left unverified. Later downloads of a file without a digest do the same.
+// A bad response costs one copy, and a second if a host suspects another that pulls the layer too.
 func (o *oracle) checkOneCopy(r record) {
 	for _, layer := range r.layers() {
 		if !o.canKeep(layer) {
@@ -175,13 +175,17 @@ func (o *oracle) checkOneCopy(r record) {
 }
 
 // mayBePassedOn reports whether the manual lets a pull get its bytes straight from the source,
-// although the mesh has room for them: while its disk fills up (docs/dev/disk.md), and for some ranges
-// of signed links (docs/dev/ranges-and-files.md).
+// although the mesh has room for them: while its disk fills up (docs/dev/disk.md), for a file
+// without a digest that does not fit into its cache, and for some ranges of signed links
+// (docs/dev/ranges-and-files.md).
 func (o *oracle) mayBePassedOn(step int, p pull) bool {
 	if o.steps[step].fillsDiskOf(p.host) {
 		return true
 	}
 	c := o.content[p.repo]
+	if c.lacksDigest() && !o.hosts[p.host].roomy() {
+		return true
+	}
 	if c.kind != signedLink || !p.client.readsRanges() {
 		return false
 	}

@@ -120,8 +120,11 @@ func (o *oracle) checkPulls(r record, bad int) {
 			allowed += o.unnoticed
 		}
 		all := errors.Join(got.failures...)
-		if o.readsDamageUnchecked(p) || errors.Is(all, errWrongRange) && o.readsUnverifiedPieces(p) {
+		if o.readsDamageUnchecked(p) {
 			continue
+		}
+		if errors.Is(all, errWrongRange) {
+			allowed = max(allowed, o.badUnverifiedPieces(p))
 		}
 		wrong := errors.Is(all, errWrongWhole) || errors.Is(all, errWrongRange)
 		if wrong && o.readsSpoiledFile(p) {
@@ -156,37 +159,29 @@ func (o *oracle) readsDamageUnchecked(p pull) bool {
 	return p.client.readsRanges() && o.usesMirror(p) && o.mirrorIn(o.now) == damagedMirror
 }
 
-// readsUnverifiedPieces reports whether a client reads a part of a layer of which a source has sent a
-// bad response, and which no node has verified since. It may get the bad piece again and again.
-func (o *oracle) readsUnverifiedPieces(p pull) bool {
+// badUnverifiedPieces counts the bad responses for layers of which a client reads a part, and which
+// no node has verified since. Each may cost the client one try, also if it has cost others one.
+func (o *oracle) badUnverifiedPieces(p pull) (count int) {
 	for _, r := range o.records[:o.now+1] {
 		for _, resp := range r.responses {
 			verified := slices.ContainsFunc(o.records[o.now].before, func(h hostState) bool { return h.complete[resp.layer] })
 			if resp.bad && !verified && (p.client.readsLittle() || p.client == restOnly) && o.cost(p, resp.layer) > 0 {
-				return true
+				count++
 			}
 		}
 	}
-	return false
+	return count
 }
 
-// readsSpoiledFile reports whether a client reads a file without a digest of which the server has
-// sent wrong bytes. No node can notice that, so they may stay (docs/known-issues.md).
+// readsSpoiledFile reports whether a client reads a file without a digest while its server sends
+// wrong bytes. No node can notice that. Later downloads have to get the right bytes.
 func (o *oracle) readsSpoiledFile(p pull) bool {
 	if !o.content[p.repo].lacksDigest() {
 		return false
 	}
-	for i, r := range o.records[:o.now+1] {
-		hit := slices.ContainsFunc(r.responses, func(resp response) bool { return resp.bad && resp.layer.of.name == p.repo })
-		switch bad := o.steps[i].bad; {
-		case !hit:
-		case bad == wrongByte, bad == wrongContent:
-			return true
-		case i == o.now && (bad == tooShort || bad == webPage): // another length is another version
-			return true
-		}
-	}
-	return false
+	hit := slices.ContainsFunc(o.records[o.now].responses, func(resp response) bool { return resp.bad && resp.layer.of.name == p.repo })
+	// Another length is another version.
+	return hit && slices.Contains([]badResponse{wrongByte, wrongContent, tooShort, webPage}, o.steps[o.now].bad)
 }
 
 // resumesEarlierPull reports whether a client of the same host has left a pull of the image.
