@@ -17,7 +17,6 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/e2e/harness"
-	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
 // Eight nodes download a file at the same time, and the server sends it once. If the server gives
@@ -135,6 +134,9 @@ func TestGetCommand(t *testing.T) {
 	}
 
 	t.Run("interrupted and resumed", func(t *testing.T) {
+		for range 2 { // without a digest, a read that the node has not finished cannot be resumed
+			harness.Must(t, n.GetFile(t, s, "/etag/a"))
+		}
 		cmd := n.GetCommand(ctx, t, "-o", out, "--limit", "2MB/s", "--json", s.URL("/etag/a")) // 8 s
 		pipe, err := cmd.StdoutPipe()
 		harness.Must(t, err)
@@ -143,8 +145,6 @@ func TestGetCommand(t *testing.T) {
 		for ev := (event{}); ev.Event != "progress" || ev.Done < harness.MiB; {
 			harness.Must(t, dec.Decode(&ev))
 		}
-		// Without a digest, only a read that the node has finished can be resumed.
-		testkit.Eventually(t, "the node to have the file", func() bool { return len(n.Status(t).Pulls) == 0 })
 		harness.Must(t, cmd.Process.Signal(syscall.SIGINT))
 		_, _ = io.Copy(io.Discard, pipe)
 		var exit *exec.ExitError

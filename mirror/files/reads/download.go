@@ -40,8 +40,6 @@ type Download struct {
 	Tag ID
 	// Again says that the version has been read before.
 	Again bool
-	// Confirmed says that two reads have had this content.
-	Confirmed bool
 	// NeedsItsRead says that the client resumes a response, and that no other response of the
 	// server may finish it.
 	NeedsItsRead bool
@@ -92,7 +90,6 @@ func (d *Download) begin(key hashed, w Wish) (chosen bool) {
 	switch stored := t.stored(r); {
 	case stored.Read != 0 && r.Results.confirms(stored):
 		d.use(stored.Read, true, w)
-		d.Confirmed = true
 	case goesOn:
 		d.use(r.latest.read, r.latest.again, w)
 	}
@@ -142,12 +139,10 @@ func (d *Download) follow(c choice, w Wish) {
 
 // use sets the download's read. The caller holds the table's lock.
 func (d *Download) use(read ID, again bool, w Wish) {
-	known := d.record.Results
 	d.Read = read
 	d.Again = again
-	_, d.Confirmed = known.confirmed(read)
 	d.Tag = read
-	if known.agree(read, w.Resumes) {
+	if d.record.Results.agree(read, w.Resumes) {
 		d.Tag = w.Resumes
 	}
 }

@@ -24,10 +24,12 @@ const protocol = "/meshd/file-reads/1"
 const Witnesses = 3
 
 const (
-	maxMessage     = 16 << 10 // bytes
-	maxStreams     = 1024     // served at the same time; a whole mesh may ask one witness
-	pollTimeout    = time.Second
-	witnessTimeout = 4 * time.Second // for all witnesses together
+	maxMessage = 16 << 10 // bytes
+	maxStreams = 1024     // served at the same time; a whole mesh may ask one witness
+
+	watchedTimeout = 3 * time.Second // for the reports of nodes that have lately used a version
+	searchTimeout  = time.Second     // for those of all nodes, which each new file waits for
+	witnessTimeout = 8 * time.Second // for all witnesses together
 )
 
 // question is the message that opens a stream. One of its keys is set. Choose asks a witness for a
@@ -119,12 +121,13 @@ func (t *Table) nodesToSearch(key hashed, watched []peer.ID) []peer.ID {
 // nodeReport is a report and its sender.
 type nodeReport struct {
 	report
-	from peer.ID
+	from   peer.ID
+	silent bool // the node has not responded, and the report is empty
 }
 
-// poll returns the reports of some nodes about a version. Those of silent nodes are empty.
-func (t *Table) poll(ctx context.Context, key hashed, nodes []peer.ID) []nodeReport {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+// poll returns the reports of some nodes about a version.
+func (t *Table) poll(ctx context.Context, key hashed, nodes []peer.ID, timeout time.Duration) []nodeReport {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	reports := make([]nodeReport, len(nodes))
 	var asks sync.WaitGroup
@@ -134,9 +137,10 @@ func (t *Table) poll(ctx context.Context, key hashed, nodes []peer.ID) []nodeRep
 			if id == t.cfg.Host.ID() {
 				r = t.report(key)
 			} else if err := t.ask(ctx, id, question{Report: key}, &r); err != nil {
+				reports[i] = nodeReport{from: id, silent: true}
 				return
 			}
-			reports[i] = nodeReport{r, id}
+			reports[i] = nodeReport{report: r, from: id}
 		})
 	}
 	asks.Wait()

@@ -151,8 +151,8 @@ func TestRolloutCostsOneCopyAndAllLaterHostsOneMore(t *testing.T) {
 		}
 		begun.Wait()
 		for _, d := range downloads {
-			if d.Again != (wave == 1) && wave < 2 || d.Confirmed != (wave == 2) {
-				t.Errorf("wave %d: read again: %v, confirmed: %v", wave+1, d.Again, d.Confirmed)
+			if d.Again != (wave > 0) {
+				t.Errorf("wave %d: read before: %v", wave+1, d.Again)
 			}
 			m.finish(d)
 		}

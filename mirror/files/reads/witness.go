@@ -46,12 +46,13 @@ func (t *Table) choose(ctx context.Context, from peer.ID, q question) choice {
 	}
 	for {
 		nodes, joins := w.noteAsker(from)
-		if c, ok := w.find(q, joins, t.poll(ctx, q.Choose, nodes)); ok {
+		if c, ok := w.find(q, joins, t.poll(ctx, q.Choose, nodes, watchedTimeout)); ok {
 			return c
 		}
 		if w.searching.TryLock() {
 			defer w.searching.Unlock()
-			if c, ok := w.find(q, joins, t.poll(ctx, q.Choose, t.nodesToSearch(q.Choose, nodes))); ok {
+			reports := t.poll(ctx, q.Choose, t.nodesToSearch(q.Choose, nodes), searchTimeout)
+			if c, ok := w.find(q, joins, reports); ok {
 				return c
 			}
 			return w.start(q)
@@ -71,12 +72,12 @@ func (w *watch) noteAsker(id peer.ID) (nodes []peer.ID, joins int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.nodes = withLatest(w.nodes, id)
-	return w.nodes, w.joins
+	return slices.Clone(w.nodes), w.joins
 }
 
-// withLatest returns a copy of a list that ends with v, and has at most maxWatched elements.
+// withLatest moves v to the end of a list, and keeps at most maxWatched elements.
 func withLatest[T comparable](list []T, v T) []T {
-	list = slices.DeleteFunc(slices.Clone(list), func(o T) bool { return o == v })
+	list = slices.DeleteFunc(list, func(o T) bool { return o == v })
 	return append(list[max(len(list)+1-maxWatched, 0):], v)
 }
 
@@ -87,6 +88,9 @@ func (w *watch) find(q question, joins int, reports []nodeReport) (_ choice, ok 
 	defer w.mu.Unlock()
 	for _, r := range reports {
 		w.results = w.results.with(r.Results...)
+		if r.silent { // later downloads need not wait for it
+			w.nodes = slices.DeleteFunc(w.nodes, func(id peer.ID) bool { return id == r.from })
+		}
 	}
 	for _, r := range reports {
 		if _, ok := w.results.confirmed(r.Stored.Read); ok {
