@@ -25,7 +25,7 @@ var allowed = map[string][]string{
 	"cmd/meshd/usage":   {},
 	"node": {
 		"node/admin", "node/api", "node/bootstrap", "node/catalog", "node/clientmetrics", "node/config", "mirror/backend", "node/doctor", "node/evidence",
-		"mirror/files", "node/fleet", "node/history", "node/hostimages", "node/logins", "node/otlp", "node/outdated", "node/p2p", "node/page", "node/reach", "node/tags", "node/topology", "node/trust", "node/zonesource",
+		"mirror/files", "mirror/files/reads", "node/fleet", "node/history", "node/hostimages", "node/logins", "node/otlp", "node/outdated", "node/p2p", "node/page", "node/reach", "node/tags", "node/topology", "node/trust", "node/zonesource",
 		"mirror", "mirror/content", "mirror/grants", "mirror/names", "mirror/gateway", "mirror/hub", "mirror/ollama", "mirror/proxy", "seed", "seed/copies", "seed/tunnel", "seed/file", "seed/harbor", "seed/keep", "seed/notify", "seed/origin", "seed/preheat", "seed/route", "seed/storage", "seed/unpack",
 		"dht", "dht/gossip", "exchange", "exchange/pace", "exchange/store", "exchange/swarm", "exchange/tracing", "exchange/wire",
 	},
@@ -63,7 +63,8 @@ var allowed = map[string][]string{
 	"mirror":                   {"exchange", "exchange/store", "exchange/swarm", "mirror/content", "mirror/grants", "mirror/names", "mirror/send", "seed/origin"},
 	"mirror/content":           {"exchange", "exchange/pace", "exchange/store", "exchange/swarm", "mirror/send", "seed/file", "seed/origin"},
 	"mirror/backend":           {"mirror/content", "mirror/files", "mirror/hub", "mirror/names", "seed/keep", "seed/origin", "seed/preheat", "exchange", "exchange/store", "exchange/swarm", "exchange/wire"},
-	"mirror/files":             {"exchange", "exchange/store", "exchange/swarm", "exchange/wire", "mirror/content", "mirror/gateway", "mirror/hub", "mirror/send", "seed/file", "seed/route"},
+	"mirror/files":             {"exchange", "exchange/store", "exchange/swarm", "exchange/wire", "mirror/content", "mirror/files/reads", "mirror/gateway", "mirror/hub", "mirror/send", "seed/file", "seed/route"},
+	"mirror/files/reads":       {"exchange/store"},
 	"mirror/names":             {"mirror/send", "mirror/grants", "seed/origin", "seed/platform"},
 	"mirror/grants":            {},
 	"mirror/grants/grantstest": {},

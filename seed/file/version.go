@@ -99,7 +99,7 @@ func (v Version) contradicts(o Version) bool {
 // Tag returns an ETag, without quotes, for a version. It is a hash of the Identity and does not
 // reveal it.
 func (r Request) Tag(v Version, h *Hasher) string {
-	sum := sha256.Sum256(append([]byte("meshd tag\n"), r.Identity(v, h)...))
+	sum := sha256.Sum256(append([]byte("meshd tag 2\n"), r.Identity(v, h)...))
 	return hex.EncodeToString(sum[:16])
 }
 
