@@ -15,10 +15,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/meshproto"
 )
 
 // protocol carries one question and one answer on each stream, as JSON objects.
-const protocol = "/meshd/file-reads/1"
+const protocol = "/meshd/file-reads/" + meshproto.Version
 
 // Witnesses is how many nodes are asked in turn to choose a read, until one responds.
 const Witnesses = 3
