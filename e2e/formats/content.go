@@ -128,6 +128,7 @@ var Models = []Model{
 	{Name: "org/pinned", Arrival: Pinned, Since: 2},
 	{Name: "org/kept", Arrival: Kept, Since: 2},
 	{Name: "org/private", Private: true, Since: 2},
+	{Name: "org/private-pinned", Arrival: Pinned, Private: true, Since: 2},
 }
 
 func (m Model) String() string { return "hf://" + m.Name }

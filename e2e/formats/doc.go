@@ -9,7 +9,7 @@
 // An archive has these directories:
 //
 //	host        of a node through which clients have got all Images and Models
-//	seed        of the seed of that host. The host does not trust it, so it has no tags
+//	seed        of the seed of that host
 //	bucket      the seed's bucket
 //	containerd  the host's containerd-content
 //

@@ -98,19 +98,20 @@ func (s *site) newNode(name string) *testbed.Node {
 func (s *site) start(ctx context.Context, registryURL, hubURL string) error {
 	s.host = s.newNode("host")
 	s.seed = s.newNode("seed")
-	login := filepath.Join(s.work, "login")
-	if err := errors.Join(os.WriteFile(login, []byte(formats.Login), 0o600), s.fillContainerd()); err != nil {
+	login, token := filepath.Join(s.work, "login"), filepath.Join(s.work, "token")
+	err := errors.Join(os.WriteFile(login, []byte(formats.Login), 0o600), os.WriteFile(token, []byte(formats.HubToken), 0o600), s.fillContainerd())
+	if err != nil {
 		return err
 	}
-	nodes := []*testbed.Node{s.host, s.seed} // the first one is trusted
+	nodes := []*testbed.Node{s.host, s.seed}
 	return testbed.StartMesh(ctx, s.program, s.work, nodes, func(i int) (*testbed.Process, error) {
-		args := append(nodes[i].Arguments(s.work), "--min-free", "1MiB",
-			"--registry", formats.OtherRegistry+"="+registryURL, "--registry", "huggingface.co="+hubURL)
-		own := formats.Registry + "=" + registryURL
+		args := append(nodes[i].Arguments(s.work), "--min-free", "1MiB", "--registry", formats.OtherRegistry+"="+registryURL)
+		own, hub := formats.Registry+"="+registryURL, "huggingface.co="+hubURL
 		if nodes[i].Seed {
-			args = append(args, "--registry", own, "--seed-storage", "file://"+filepath.Join(s.out, "bucket"))
+			args = append(args, "--registry", own, "--registry", hub, "--seed-storage", "file://"+filepath.Join(s.out, "bucket"))
 		} else {
-			args = append(args, "--registry", own+",credentials="+login, "--containerd-content", filepath.Join(s.out, "containerd"))
+			args = append(args, "--registry", own+",credentials="+login, "--registry", hub+",credentials="+token,
+				"--containerd-content", filepath.Join(s.out, "containerd"))
 		}
 		name := filepath.Base(nodes[i].Dir)
 		cmd := exec.Command(s.program, args...)

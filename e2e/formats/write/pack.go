@@ -23,7 +23,7 @@ func pack(w io.Writer, dir, work string) error {
 	if err != nil {
 		return err
 	}
-	local := regexp.MustCompile(`\b` + regexp.QuoteMeta(hostname) + `\b|` + regexp.QuoteMeta(work))
+	local := regexp.MustCompile(`"` + regexp.QuoteMeta(hostname) + `"|` + regexp.QuoteMeta(work))
 	compressed, _ := gzip.NewWriterLevel(w, gzip.BestCompression) // the level is valid
 	archive := tar.NewWriter(compressed)
 	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, f fs.DirEntry, err error) error {
