@@ -40,12 +40,18 @@ func (x *Exchange) provideLater(d digest.Digest) {
 
 // provide announces a stored blob in the DHT. A partial blob is announced only in this zone.
 func (x *Exchange) provide(d digest.Digest) {
-	switch b, err := x.store.Stat(d); {
-	case err != nil || x.providers == nil:
+	if b, err := x.store.Stat(d); err == nil {
+		x.provideStored(b)
+	}
+}
+
+func (x *Exchange) provideStored(b store.Info) {
+	switch {
+	case x.providers == nil:
 	case b.Complete:
-		x.providers.Provide(d)
+		x.providers.Provide(b.Digest)
 	case b.Have > 0:
-		x.providers.ProvidePart(d)
+		x.providers.ProvidePart(b.Digest)
 	}
 }
 
@@ -101,9 +107,9 @@ func (x *Exchange) reannounceStored(ctx context.Context) {
 
 // announceStored tells the DHT of all blobs, and gossip of the complete ones that were used last.
 func (x *Exchange) announceStored() {
-	blobs := x.store.List()
+	blobs := x.store.ListForPeers()
 	for _, b := range blobs {
-		x.provide(b.Digest)
+		x.provideStored(b)
 	}
 	if x.gossip == nil || x.peers.Count() == 0 {
 		return

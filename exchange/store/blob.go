@@ -42,6 +42,7 @@ func (s *Store) get(ctx context.Context, d digest.Digest, use bool) (*Blob, erro
 		return nil, err
 	}
 	defer s.ops.Done()
+	s.claim(d)
 	s.mu.Lock()
 	e := s.entries[d]
 	if e == nil || e.state != stateComplete {

@@ -59,6 +59,8 @@ type Config struct {
 	// ScrubRate is how many bytes per second are read by Run to find damaged blobs. 0: no
 	// scrubbing.
 	ScrubRate int64
+	// Migration renames the blobs of earlier formats. The zero value leaves them as they are.
+	Migration Migration
 }
 
 // Validate reports the first invalid field. The error wraps ErrInvalid.

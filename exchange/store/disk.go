@@ -18,6 +18,8 @@ type disk interface {
 	// Open opens a file with the flags of os.OpenFile, mode 0600.
 	Open(name string, flag int) (file, error)
 	Rename(from, to string) error
+	// Link makes a hard link.
+	Link(from, to string) error
 	// Remove deletes a file. It is no error if the file does not exist.
 	Remove(name string) error
 	// SyncDir makes the entries of a directory durable.
@@ -65,6 +67,8 @@ func (osDisk) Open(name string, flag int) (file, error) {
 }
 
 func (osDisk) Rename(from, to string) error { return os.Rename(from, to) }
+
+func (osDisk) Link(from, to string) error { return os.Link(from, to) }
 
 func (osDisk) Remove(name string) error {
 	if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {

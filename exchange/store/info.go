@@ -38,6 +38,7 @@ type Usage struct {
 // Stat describes a blob, complete or not. It does not count as a use. ErrNotFound if the store
 // has nothing of it.
 func (s *Store) Stat(d digest.Digest) (Info, error) {
+	s.claim(d)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -52,6 +53,7 @@ func (s *Store) Stat(d digest.Digest) (Info, error) {
 
 // NameOf returns the name of the blob that has an id (blobid.Of), or "" if the store has nothing of it.
 func (s *Store) NameOf(id digest.Digest) digest.Digest {
+	s.claimID(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.names[id]

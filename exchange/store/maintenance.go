@@ -40,6 +40,7 @@ func (s *Store) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
+			s.continueMigration()
 			s.syncExternal(ctx)
 			s.pinsDue.Store(true)
 		case <-saveIndex.C:

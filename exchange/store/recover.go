@@ -32,6 +32,7 @@ func (s *Store) recover() error {
 	}
 	s.recoverUses()
 	s.removeOrphanedStates()
+	s.migrate()
 	for _, dir := range s.paths.dirs() {
 		if err := s.disk.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -39,6 +40,7 @@ func (s *Store) recover() error {
 	}
 	s.classifyPartials()
 	s.shrink()
+	s.continueMigration() // there may be room now
 	return nil
 }
 

@@ -57,6 +57,8 @@ type Store struct {
 	indexMu sync.Mutex
 	index   indexFile // guarded by indexMu
 	uses    useLog
+	// migration is set up by Open.
+	migration migration
 	// ops counts the calls that Close waits for. startOp adds to it under mu while closed is
 	// false.
 	ops sync.WaitGroup
