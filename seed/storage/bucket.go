@@ -112,8 +112,8 @@ func (b *Bucket) Open(ctx context.Context, d digest.Digest) (store.Object, error
 }
 
 func (b *Bucket) open(ctx context.Context, d digest.Digest) (*object, error) {
-	if err := d.Validate(); err != nil {
-		return nil, fmt.Errorf("%w: %w", store.ErrInvalid, err)
+	if err := store.CheckName(d); err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -150,7 +150,7 @@ func (b *Bucket) keep(ctx context.Context, d digest.Digest, o store.Outline, r i
 	if err != nil {
 		return err
 	}
-	if err := checkDigest(d); err != nil {
+	if err := store.CheckName(d); err != nil {
 		return err
 	}
 	exists, err := b.has(ctx, d)
@@ -169,16 +169,6 @@ func (b *Bucket) keep(ctx context.Context, d digest.Digest, o store.Outline, r i
 		return err
 	}
 	return b.write(ctx, metaKey(d), int64(len(meta)), func(_ context.Context, w io.Writer) error { _, err := w.Write(meta); return err })
-}
-
-func checkDigest(d digest.Digest) error {
-	if err := d.Validate(); err != nil {
-		return fmt.Errorf("%w: %w", store.ErrInvalid, err)
-	}
-	if a := d.Algorithm(); a != digest.SHA256 && a != digest.SHA512 {
-		return store.ErrUnsupported
-	}
-	return nil
 }
 
 // has reports whether the bucket has the whole blob d.

@@ -8,6 +8,9 @@
 //	blobs/ALG/HEX.meta    its store.Outline, written last: without it the blob does not exist
 //	claims/ALG/HEX        a seed is writing the blob; other seeds may take over after claimTTL
 //
+// ALG and HEX are those of a name (names.go). It depends on the registry, and on whether the blob is
+// public.
+//
 // Tier connects a bucket (any store.Keeper) with the store of a seed. It writes completed blobs to
 // the bucket (writethrough.go), and reads from the bucket before it asks a registry
 // (readthrough.go). The local disk serves as the cache in front. Several seeds may share a bucket,
@@ -17,9 +20,10 @@
 //
 // Content from a bucket is verified like that from a registry: each piece against the outline
 // before any of it is passed on, and the whole blob against its digest. A blob that fails is read
-// from the registry from then on. A private blob has the name that store.Scoped gives it, and is
-// only read for fetches with credentials for its registry. Only seeds should have access to the
-// bucket. Readers can read every blob, and writers can make a seed sign wrong pieces, until the
+// from the registry from then on. A private blob is only read for fetches with credentials for its
+// registry. Earlier releases named a public blob by its digest alone; such an object serves only
+// the registries that Tier.MayUseBare allows. Only seeds should have access to the bucket.
+// Readers can read every blob, and writers can make a seed sign wrong pieces, until the
 // whole blob is checked. The credentials for the bucket come from the provider's usual places,
 // never from the URL. Private blobs are written only with Tier.WritePrivate.
 //

@@ -8,7 +8,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/opencontainers/go-digest"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/meshd-project/meshd/exchange"
@@ -44,19 +43,19 @@ type readThrough struct {
 
 // Blob implements exchange.Origin.
 func (o *readThrough) Blob(ctx context.Context, q exchange.OriginRequest) (exchange.OriginBody, error) {
-	name := q.Digest
-	if q.Authorization != "" {
-		var err error
-		if name, err = store.Scoped(q.Ref.Registry, q.Digest); err != nil {
-			return o.Origin.Blob(ctx, q)
+	name, err := store.Scoped(q.Ref.Registry, q.Digest)
+	if err != nil { // files without a digest are not in the bucket
+		return o.Origin.Blob(ctx, q)
+	}
+	for _, c := range o.tier.readableCopies(name, q.Authorization != "") {
+		body, err := o.fromBucket(ctx, c, q.Off, q.N)
+		if err == nil {
+			return body, nil
 		}
-	}
-	body, err := o.fromBucket(ctx, name, q.Off, q.N)
-	if err == nil {
-		return body, nil
-	}
-	if !errors.Is(err, store.ErrNotFound) {
-		o.tier.countFallback()
+		if !errors.Is(err, store.ErrNotFound) {
+			o.tier.countFallback()
+			break
+		}
 	}
 	return o.Origin.Blob(ctx, q)
 }
@@ -73,9 +72,9 @@ var errPaused = errors.New("bucket paused after a failure")
 
 // fromBucket opens a range of a blob in the bucket. It returns store.ErrNotFound if the bucket
 // lacks the blob, or if the range does not begin at the start of a piece.
-func (o *readThrough) fromBucket(ctx context.Context, name digest.Digest, off, n int64) (exchange.OriginBody, error) {
+func (o *readThrough) fromBucket(ctx context.Context, c blobCopy, off, n int64) (exchange.OriginBody, error) {
 	var none exchange.OriginBody
-	obj, err := o.tier.lookup(ctx, name)
+	obj, err := o.tier.lookup(ctx, c)
 	if err != nil {
 		return none, err
 	}
@@ -91,7 +90,7 @@ func (o *readThrough) fromBucket(ctx context.Context, name digest.Digest, off, n
 	if ps != swarm.LayoutOf(size).PieceSize || off%ps != 0 || off >= end {
 		return none, store.ErrNotFound
 	}
-	if !o.tier.countServed(name, end-off, size) {
+	if !o.tier.countServed(c, end-off, size) {
 		return none, store.ErrNotFound
 	}
 	if err := o.memory.Acquire(ctx, ps); err != nil {
@@ -101,21 +100,21 @@ func (o *readThrough) fromBucket(ctx context.Context, name digest.Digest, off, n
 		o.memory.Release(ps)
 		return none, err
 	}
-	b := &verifiedBody{tier: o.tier, name: name, outline: outline, off: off, left: end - off, release: func() { o.memory.Release(ps) }}
+	b := &verifiedBody{tier: o.tier, copy: c, outline: outline, off: off, left: end - off, release: func() { o.memory.Release(ps) }}
 	if err := b.open(ctx, obj); err != nil {
 		b.release()
 		if ctx.Err() == nil {
-			o.tier.readFailed(name, err)
+			o.tier.readFailed(c, err)
 		}
 		return none, err
 	}
-	return exchange.OriginBody{ReadCloser: b, Size: size, Offset: off, Ranged: off > 0 || n >= 0}, nil
+	return exchange.OriginBody{ReadCloser: b, Size: size, Offset: off, Ranged: off > 0 || n >= 0, Private: c.access == private}, nil
 }
 
 // lookup finds a blob in the bucket and caches the result.
-func (t *Tier) lookup(ctx context.Context, name digest.Digest) (store.Object, error) {
+func (t *Tier) lookup(ctx context.Context, c blobCopy) (store.Object, error) {
 	t.mu.Lock()
-	k, ok := t.known.Get(name)
+	k, ok := t.known.Get(c)
 	t.mu.Unlock()
 	if ok && time.Now().Before(k.expires) {
 		if k.object == nil {
@@ -126,19 +125,19 @@ func (t *Tier) lookup(ctx context.Context, name digest.Digest) (store.Object, er
 	if err := t.checkPaused(); err != nil {
 		return nil, err
 	}
-	obj, err := t.bucket.Open(ctx, name)
+	obj, err := t.bucket.Open(ctx, c.nameInBucket())
 	k = known{object: obj, served: k.served, expires: time.Now().Add(presentTTL)}
 	switch {
 	case errors.Is(err, store.ErrNotFound):
 		k.object, k.expires = nil, time.Now().Add(absentTTL)
 	case err != nil:
 		if ctx.Err() == nil {
-			t.readFailed(name, err)
+			t.readFailed(c, err)
 		}
 		return nil, err
 	}
 	t.mu.Lock()
-	t.known.Add(name, k)
+	t.known.Add(c, k)
 	t.mu.Unlock()
 	if err != nil {
 		return nil, err
@@ -158,44 +157,44 @@ func (t *Tier) checkPaused() error {
 // the blob has to come from the registry from now on. That is so if more than twice the blob's
 // size was read and the blob is still not complete: then its content does not match its digest,
 // although it matches the outline.
-func (t *Tier) countServed(name digest.Digest, n, size int64) bool {
+func (t *Tier) countServed(c blobCopy, n, size int64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	k, ok := t.known.Peek(name)
+	k, ok := t.known.Peek(c)
 	if !ok {
 		return true
 	}
 	if k.served += n; k.served > 2*size {
-		log.Warnw("blob in the bucket is corrupt, reading it from the registry", "blob", name)
+		log.Warnw("blob in the bucket is corrupt, reading it from the registry", "blob", c.nameInBucket())
 		k.object, k.corrupt, k.expires = nil, true, time.Now().Add(presentTTL)
-		delete(t.written, name)
+		delete(t.written, c.replacement())
 	}
-	t.known.Add(name, k)
+	t.known.Add(c, k)
 	return k.object != nil
 }
 
 // readFailed records that reading a blob from the bucket failed. If the blob is corrupt or
 // missing, only this blob comes from the registry from now on. After any other error the whole
 // bucket gets no reads for a pause.
-func (t *Tier) readFailed(name digest.Digest, err error) {
+func (t *Tier) readFailed(c blobCopy, err error) {
 	if !errors.Is(err, store.ErrDigestMismatch) && !errors.Is(err, store.ErrInvalid) && !errors.Is(err, store.ErrNotFound) {
 		t.read.failed("read", err)
 		return
 	}
-	log.Warnw("blob in the bucket is corrupt, reading it from the registry", "blob", name, "err", err)
+	log.Warnw("blob in the bucket is corrupt, reading it from the registry", "blob", c.nameInBucket(), "err", err)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	k, _ := t.known.Peek(name)
+	k, _ := t.known.Peek(c)
 	k.object, k.corrupt, k.expires = nil, true, time.Now().Add(presentTTL)
-	t.known.Add(name, k)
-	delete(t.written, name)
+	t.known.Add(c, k)
+	delete(t.written, c.replacement())
 }
 
 // verifiedBody reads a blob from the bucket piece by piece, and passes on only pieces that match
 // the outline. One goroutine may read it, and any other may close it.
 type verifiedBody struct {
 	tier    *Tier
-	name    digest.Digest
+	copy    blobCopy
 	outline store.Outline
 	off     int64        // of the next piece
 	left    int64        // bytes still to return
@@ -246,9 +245,9 @@ func (b *verifiedBody) Read(p []byte) (int, error) {
 	}
 	if len(b.next) == 0 {
 		if err := b.fill(); err != nil {
-			err = fmt.Errorf("bucket: %s at byte %d: %w", b.name, b.off, b.explain(err))
+			err = fmt.Errorf("bucket: %s at byte %d: %w", b.copy.nameInBucket(), b.off, b.explain(err))
 			if cause := b.cause(); cause == nil || errors.Is(cause, errSlow) { // not closed by the reader
-				b.tier.readFailed(b.name, err)
+				b.tier.readFailed(b.copy, err)
 			}
 			return 0, err
 		}

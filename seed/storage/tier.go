@@ -39,6 +39,9 @@ var errSlow = errors.New("bucket slower than 1 MiB/s")
 type Tier struct {
 	// WritePrivate lets private blobs into the bucket. Set it before the first call of a method.
 	WritePrivate bool
+	// MayUseBare reports whether the blob with a name may be read from an object that an earlier
+	// release has named by its digest alone. Set it like WritePrivate. With nil, none may.
+	MayUseBare func(name digest.Digest) bool
 
 	bucket store.Keeper
 	local  *store.Store
@@ -46,9 +49,9 @@ type Tier struct {
 	write  health
 
 	mu        sync.Mutex
-	written   map[digest.Digest]bool      // blobs of the local store that are in the bucket
-	postponed map[digest.Digest]time.Time // blobs that another seed is writing, and when to retry
-	known     *lru.Cache[digest.Digest, known]
+	written   map[blobCopy]bool      // blobs of the local store that are in the bucket
+	postponed map[blobCopy]time.Time // blobs that another seed is writing, and when to retry
+	known     *lru.Cache[blobCopy, known]
 	sums      Sums
 }
 
@@ -80,8 +83,8 @@ type State struct {
 // to the bucket.
 func New(bucket store.Keeper, local *store.Store) *Tier {
 	return &Tier{
-		bucket: bucket, local: local, written: make(map[digest.Digest]bool), postponed: make(map[digest.Digest]time.Time),
-		known: lrucache.New[digest.Digest, known](maxKnown),
+		bucket: bucket, local: local, written: make(map[blobCopy]bool), postponed: make(map[blobCopy]time.Time),
+		known: lrucache.New[blobCopy, known](maxKnown),
 	}
 }
 
@@ -92,7 +95,7 @@ func (t *Tier) State() State {
 	defer t.mu.Unlock()
 	out := State{Read: t.read.get(), Write: t.write.get(), Sums: t.sums}
 	for _, b := range blobs {
-		if t.storable(b) && !t.written[b.Digest] {
+		if t.storable(b) && !t.written[copyOf(b)] {
 			out.Pending++
 		}
 	}
@@ -114,8 +117,8 @@ func (t *Tier) Check(ctx context.Context) State {
 }
 
 // storable reports whether a blob of the local store is to be written to the bucket: it is
-// complete, not a plain file, and private only if WritePrivate allows that.
+// complete, has a registry and a digest, and is private only if WritePrivate allows that.
 func (t *Tier) storable(b store.Info) bool {
-	_, private := store.Content(b.Digest)
-	return b.Complete && !store.IsFile(b.Digest) && (!private || t.WritePrivate)
+	_, scoped := store.Content(b.Digest)
+	return b.Complete && scoped && (b.Public || t.WritePrivate)
 }

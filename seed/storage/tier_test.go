@@ -190,6 +190,23 @@ func openStore(t *testing.T, dir string) *store.Store {
 	return s
 }
 
+var ref = swarm.OriginRef{Registry: "registry.example", Repository: "r"}
+
+// nameOf returns the name of a blob of ref in the local store, which is that of its private copy.
+func nameOf(d digest.Digest) digest.Digest {
+	name, _ := store.Scoped(ref.Registry, d)
+	return name
+}
+
+func publicName(d digest.Digest) digest.Digest { return blobCopy{nameOf(d), public}.nameInBucket() }
+
+func fillPublic(t *testing.T, s *store.Store, data []byte) {
+	t.Helper()
+	name := nameOf(digest.FromBytes(data))
+	fill(t, s, name, data)
+	s.MarkPublic(name)
+}
+
 // fill stores a blob as a pull would.
 func fill(t *testing.T, s *store.Store, d digest.Digest, data []byte) {
 	t.Helper()
@@ -236,24 +253,24 @@ func TestWriteThrough(t *testing.T) {
 		m := &faultyBucket{}
 		data := sample(1, size)
 		d := digest.FromBytes(data)
-		private, err := store.Scoped("registry.example", d)
+		private, err := store.Scoped("other.example", d)
 		if err != nil {
 			t.Fatal(err)
 		}
 		dir := t.TempDir()
 		first := openStore(t, dir)
-		fill(t, first, d, data)
+		fillPublic(t, first, data)
 		fill(t, first, private, data)
 		fill(t, first, store.File([]byte("x")), data)
 		tier := New(m, first)
 		tier.WritePrivate = true
 		run(t, tier)
 		second := openStore(t, t.TempDir())
-		fill(t, second, d, data)
+		fillPublic(t, second, data)
 		other := New(m, second)
 		run(t, other)
 		time.Sleep(time.Minute)
-		for _, name := range []digest.Digest{d, private} {
+		for _, name := range []digest.Digest{publicName(d), private} {
 			if got := m.Kept(name); got != 1 {
 				t.Errorf("%s: written %d times", name, got)
 			}
@@ -303,8 +320,8 @@ func TestWriteFails(t *testing.T) {
 				var names []digest.Digest
 				for i := range 3 {
 					data := sample(uint64(i), 1000)
-					names = append(names, digest.FromBytes(data))
-					fill(t, s, names[i], data)
+					names = append(names, publicName(digest.FromBytes(data)))
+					fillPublic(t, s, data)
 				}
 				time.Sleep(24 * time.Hour)
 				state := tier.State()
@@ -342,10 +359,9 @@ func TestReadThrough(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	keep(t, m, d, data)
+	keep(t, m, publicName(d), data)
 	keep(t, m, private, data)
 	ps := pieceSize(size)
-	ref := swarm.OriginRef{Registry: "registry.example", Repository: "r"}
 	other := swarm.OriginRef{Registry: "other.example", Repository: "r"}
 	for name, row := range map[string]struct {
 		d       digest.Digest
@@ -361,6 +377,7 @@ func TestReadThrough(t *testing.T) {
 		"over the end":                     {d, ref, "", size / ps * ps, ps, 0},
 		"private":                          {d, ref, "Bearer x", 0, -1, 0},
 		"private blob of another registry": {d, other, "Bearer x", 0, -1, 1},
+		"public blob of another registry":  {d, other, "", 0, -1, 1},
 		"not from the start of a piece":    {d, ref, "", 1, 10, 1},
 		"not in the bucket":                {digest.FromString("x"), ref, "", 0, -1, 1},
 	} {
@@ -391,14 +408,14 @@ func TestReadFails(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, data := &faultyBucket{}, sample(1, size)
 				d := digest.FromBytes(data)
-				keep(t, m, d, data)
+				keep(t, m, publicName(d), data)
 				m.set(fault)
 				r := newOrigin(t, data)
 				tier := New(m, openStore(t, t.TempDir()))
 				o := tier.Origin(r)
 				var got []byte
 				for try := 0; try < 2 && len(got) == 0; try++ { // the swarm retries as well
-					body, err := o.Blob(t.Context(), exchange.OriginRequest{Digest: d, N: -1})
+					body, err := o.Blob(t.Context(), exchange.OriginRequest{Ref: ref, Digest: d, N: -1})
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -425,13 +442,13 @@ func TestReadsDoNotQueueForHangingBucket(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, data := &faultyBucket{silent: true}, sample(1, size)
 		d := digest.FromBytes(data)
-		keep(t, m, d, data)
+		keep(t, m, publicName(d), data)
 		r := newOrigin(t, data)
 		o := &readThrough{Origin: r, tier: New(m, openStore(t, t.TempDir())), memory: semaphore.NewWeighted(pieceSize(size))}
 		var reads sync.WaitGroup
 		for range 4 {
 			reads.Go(func() {
-				if body, err := o.Blob(t.Context(), exchange.OriginRequest{Digest: d, N: pieceSize(size)}); err == nil {
+				if body, err := o.Blob(t.Context(), exchange.OriginRequest{Ref: ref, Digest: d, N: pieceSize(size)}); err == nil {
 					_, _ = io.Copy(io.Discard, body)
 					body.Close()
 				}
@@ -451,9 +468,9 @@ func TestSlowBucket(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m, data := &faultyBucket{slow: slow}, sample(1, size)
 			d := digest.FromBytes(data)
-			keep(t, m, d, data)
+			keep(t, m, publicName(d), data)
 			tier := New(m, openStore(t, t.TempDir()))
-			body, err := tier.Origin(newOrigin(t)).Blob(t.Context(), exchange.OriginRequest{Digest: d, N: -1})
+			body, err := tier.Origin(newOrigin(t)).Blob(t.Context(), exchange.OriginRequest{Ref: ref, Digest: d, N: -1})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -481,13 +498,13 @@ func TestCorruptBlobIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, data := &faultyBucket{corrupt: true}, sample(1, size)
 		d := digest.FromBytes(data)
-		keep(t, m, d, data)
+		keep(t, m, publicName(d), data)
 		s := openStore(t, t.TempDir())
 		tier := New(m, s)
 		run(t, tier)
 		r := newOrigin(t, data)
 		read := func() error {
-			body, err := tier.Origin(r).Blob(t.Context(), exchange.OriginRequest{Digest: d, N: -1})
+			body, err := tier.Origin(r).Blob(t.Context(), exchange.OriginRequest{Ref: ref, Digest: d, N: -1})
 			if err != nil {
 				return err
 			}
@@ -498,10 +515,10 @@ func TestCorruptBlobIsReplaced(t *testing.T) {
 		if err := read(); !errors.Is(err, store.ErrDigestMismatch) {
 			t.Errorf("wrong bytes: %v", err)
 		}
-		fill(t, s, d, data)
+		fillPublic(t, s, data)
 		m.set(func(m *faultyBucket) { m.corrupt = false })
 		time.Sleep(time.Minute)
-		if n := m.Kept(d); n != 2 {
+		if n := m.Kept(publicName(d)); n != 2 {
 			t.Errorf("written %d times, want one more write", n)
 		}
 		if err := read(); err != nil || r.requests() != 0 {
@@ -520,7 +537,7 @@ func TestWrongOutline(t *testing.T) {
 	r := newOrigin(t, data)
 	o := New(wrong, openStore(t, t.TempDir())).Origin(r)
 	for range 3 {
-		body, err := o.Blob(t.Context(), exchange.OriginRequest{Digest: d, N: -1})
+		body, err := o.Blob(t.Context(), exchange.OriginRequest{Ref: ref, Digest: d, N: -1})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,72 +34,82 @@ func (t *Tier) Run(ctx context.Context) error {
 // missing returns the blobs that have to be written to the bucket now. The least recently used
 // ones come first, because the store deletes those first. missing also forgets blobs that the
 // store has deleted.
-func (t *Tier) missing() []digest.Digest {
+func (t *Tier) missing() []blobCopy {
 	blobs := t.local.List()
 	slices.SortStableFunc(blobs, func(a, b store.Info) int { return a.Used.Compare(b.Used) })
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	written := make(map[digest.Digest]bool, len(blobs))
-	var out []digest.Digest
+	written := make(map[blobCopy]bool, len(blobs))
+	var out []blobCopy
 	for _, b := range blobs {
+		if b.Complete {
+			t.resetServed(b.Digest)
+		}
 		if !t.storable(b) {
 			continue
 		}
-		if k, ok := t.known.Peek(b.Digest); ok && k.served > 0 {
-			k.served = 0 // the blob has become complete
-			t.known.Add(b.Digest, k)
-		}
-		if t.written[b.Digest] {
-			written[b.Digest] = true
+		c := copyOf(b)
+		if t.written[c] {
+			written[c] = true
 			continue
 		}
-		if time.Now().After(t.postponed[b.Digest]) {
-			out = append(out, b.Digest)
+		if time.Now().After(t.postponed[c]) {
+			out = append(out, c)
 		}
 	}
 	t.written = written
-	for d, at := range t.postponed {
+	for c, at := range t.postponed {
 		if time.Now().After(at) {
-			delete(t.postponed, d)
+			delete(t.postponed, c)
 		}
 	}
 	return out
 }
 
+// resetServed notes that a blob is complete in the local store. t.mu must be held.
+func (t *Tier) resetServed(name digest.Digest) {
+	for _, c := range [...]blobCopy{{name, private}, {name, public}, {name, bare}} {
+		if k, ok := t.known.Peek(c); ok && k.served > 0 {
+			k.served = 0
+			t.known.Add(c, k)
+		}
+	}
+}
+
 // writeAll writes blobs to the bucket, a few at a time. If the bucket fails, it skips the
 // remaining blobs.
-func (t *Tier) writeAll(ctx context.Context, blobs []digest.Digest) {
+func (t *Tier) writeAll(ctx context.Context, blobs []blobCopy) {
 	var work sync.WaitGroup
 	defer work.Wait()
-	next := make(chan digest.Digest)
+	next := make(chan blobCopy)
 	defer close(next)
 	for range min(writers, len(blobs)) {
 		work.Go(func() {
-			for d := range next {
+			for c := range next {
 				if t.write.paused() <= 0 && ctx.Err() == nil {
-					t.writeOne(ctx, d)
+					t.writeOne(ctx, c)
 				}
 			}
 		})
 	}
-	for _, d := range blobs {
-		next <- d
+	for _, c := range blobs {
+		next <- c
 	}
 }
 
 // writeOne writes a blob and records the result.
-func (t *Tier) writeOne(ctx context.Context, d digest.Digest) {
-	size, err := t.put(ctx, d)
+func (t *Tier) writeOne(ctx context.Context, c blobCopy) {
+	size, err := t.put(ctx, c)
 	switch {
 	case ctx.Err() != nil:
 		return
 	case errors.Is(err, ErrClaimed):
 		t.mu.Lock()
-		t.postponed[d] = time.Now().Add(claimWait)
+		t.postponed[c] = time.Now().Add(claimWait)
 		t.mu.Unlock()
 		return
 	case errors.Is(err, errLocal):
-		log.Debugw("blob not written to the bucket", "blob", d, "err", err) // deleted or damaged in the local store
+		log.Debugw("blob not written to the bucket", "blob", c.name, "err", err) // deleted or damaged in the local store
 	case err != nil:
 		t.write.failed("write", err)
 		return
@@ -108,9 +118,9 @@ func (t *Tier) writeOne(ctx context.Context, d digest.Digest) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.written[d] = true
-	if k, ok := t.known.Peek(d); ok && k.object == nil {
-		t.known.Remove(d)
+	t.written[c] = true
+	if k, ok := t.known.Peek(c); ok && k.object == nil {
+		t.known.Remove(c)
 	}
 	if size > 0 {
 		t.sums.BlobsOut++
@@ -123,22 +133,28 @@ var errLocal = errors.New("blob not readable in the local store")
 
 // put writes a blob to the bucket unless the bucket has a good copy. It returns how many bytes it
 // has written, which is 0 if another seed wrote the blob meanwhile.
-func (t *Tier) put(ctx context.Context, d digest.Digest) (int64, error) {
-	if t.corrupt(d) {
-		if err := t.bucket.Drop(ctx, d); err != nil {
+func (t *Tier) put(ctx context.Context, c blobCopy) (int64, error) {
+	if t.corrupt(c) {
+		if err := t.bucket.Drop(ctx, c.nameInBucket()); err != nil {
 			return 0, err
 		}
 		t.mu.Lock()
-		t.known.Remove(d)
+		t.known.Remove(c)
 		t.mu.Unlock()
 	}
-	switch o, err := t.bucket.Open(ctx, d); {
-	case err == nil:
-		return 0, o.Close()
-	case !errors.Is(err, store.ErrNotFound) && !errors.Is(err, store.ErrInvalid): // ErrInvalid is a damaged outline: write it again
-		return 0, err
+	copies := []blobCopy{c}
+	if old := (blobCopy{c.name, bare}); c.access == public && t.mayUseBare(c.name) && !t.corrupt(old) {
+		copies = append(copies, old)
 	}
-	b, err := t.local.Get(d)
+	for _, existing := range copies {
+		switch o, err := t.bucket.Open(ctx, existing.nameInBucket()); {
+		case err == nil:
+			return 0, o.Close()
+		case !errors.Is(err, store.ErrNotFound) && !errors.Is(err, store.ErrInvalid): // ErrInvalid is a damaged outline: write it again
+			return 0, err
+		}
+	}
+	b, err := t.local.Get(c.name)
 	if err != nil {
 		return 0, errors.Join(errLocal, err)
 	}
@@ -150,7 +166,7 @@ func (t *Tier) put(ctx context.Context, d digest.Digest) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout(o.Size)+4*requestTimeout)
 	defer cancel()
 	src := &localBlob{b: b}
-	if err := t.bucket.Keep(ctx, d, o, src); err != nil {
+	if err := t.bucket.Keep(ctx, c.nameInBucket(), o, src); err != nil {
 		if src.err != nil {
 			err = errors.Join(errLocal, err)
 		}
@@ -163,10 +179,10 @@ func (t *Tier) put(ctx context.Context, d digest.Digest) (int64, error) {
 }
 
 // corrupt reports whether a read has found the blob in the bucket corrupt.
-func (t *Tier) corrupt(d digest.Digest) bool {
+func (t *Tier) corrupt(c blobCopy) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	k, _ := t.known.Peek(d)
+	k, _ := t.known.Peek(c)
 	return k.corrupt
 }
 
