@@ -26,13 +26,16 @@ type disk struct {
 	bucket *storage.Tier // nil without --seed-storage
 }
 
-func openDisk(cfg *Config, c *closers) (*disk, error) {
-	s, err := openStore(cfg)
+// openDisk opens the store and the bucket, and migrates them with the records of the last run.
+func openDisk(cfg *Config, last *savedTags, c *closers) (*disk, error) {
+	migration := newMigration(cfg, last)
+	s, err := openStore(cfg, migration.ForStore())
 	if err != nil {
 		return nil, err
 	}
 	c.add(s.Close)
-	bucket, err := openBucket(cfg, s, c)
+	last.file.Migrated = func() bool { return migration.Done(s) }
+	bucket, err := openBucket(cfg, s, migration.MayUseBare, c)
 	if err != nil {
 		return nil, err
 	}
@@ -45,12 +48,13 @@ func (d *disk) has(name digest.Digest) bool {
 	return err == nil && info.Complete
 }
 
-func openStore(cfg *Config) (*store.Store, error) {
+func openStore(cfg *Config, migration store.Migration) (*store.Store, error) {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(cfg.DataDir, &disk); err != nil && cfg.Store.MinFreeShare > 0 {
 		return nil, fmt.Errorf("--min-free: %s: %w", cfg.DataDir, err)
 	}
 	c := storeConfig(cfg.Store, inDataDir(cfg, BlobDir), int64(disk.Blocks)*int64(disk.Bsize))
+	c.Migration = migration
 	c.PinsCopy = inDataDir(cfg, config.PinsFile)
 	c.OwnDisk = hasOwnDisk(os.DirFS("/"), cfg.DataDir)
 	c.MaxDirty = memoryLimit(os.DirFS("/")) / 4 // the page cache counts towards the limit
@@ -84,7 +88,7 @@ func storeConfig(c config.Store, dir string, diskSize int64) store.Config {
 
 // openBucket prepares the bucket of a seed that has one. It sends no request to the bucket, which
 // may be unavailable.
-func openBucket(cfg *Config, s *store.Store, c *closers) (*storage.Tier, error) {
+func openBucket(cfg *Config, s *store.Store, mayUseBare func(digest.Digest) bool, c *closers) (*storage.Tier, error) {
 	if cfg.Store.SeedStorage == "" {
 		return nil, nil
 	}
@@ -97,5 +101,6 @@ func openBucket(cfg *Config, s *store.Store, c *closers) (*storage.Tier, error) 
 	c.add(b.Close)
 	tier := storage.New(b, s)
 	tier.WritePrivate = cfg.Seeds.Private == config.PrivateBucket
+	tier.MayUseBare = mayUseBare
 	return tier, nil
 }

@@ -25,7 +25,7 @@ var allowed = map[string][]string{
 	"cmd/meshd/usage":   {},
 	"node": {
 		"node/admin", "node/api", "node/bootstrap", "node/catalog", "node/clientmetrics", "node/config", "mirror/backend", "node/doctor", "node/evidence",
-		"mirror/files", "mirror/files/reads", "node/fleet", "node/history", "node/hostimages", "node/logins", "node/otlp", "node/outdated", "node/p2p", "node/page", "node/reach", "node/tags", "node/topology", "node/trust", "node/zonesource",
+		"mirror/files", "mirror/files/reads", "node/fleet", "node/history", "node/hostimages", "node/logins", "node/migrate", "node/otlp", "node/outdated", "node/p2p", "node/page", "node/reach", "node/tags", "node/topology", "node/trust", "node/zonesource",
 		"mirror", "mirror/content", "mirror/grants", "mirror/names", "mirror/gateway", "mirror/hub", "mirror/ollama", "mirror/proxy", "seed", "seed/copies", "seed/tunnel", "seed/file", "seed/harbor", "seed/keep", "seed/notify", "seed/origin", "seed/preheat", "seed/route", "seed/storage", "seed/unpack",
 		"dht", "dht/gossip", "exchange", "exchange/pace", "exchange/store", "exchange/swarm", "exchange/tracing", "exchange/wire",
 	},
@@ -49,6 +49,7 @@ var allowed = map[string][]string{
 	"node/fleet":               {"node/bootstrap", "node/history", "node/outdated", "node/p2p", "node/topology", "seed/keep"},
 	"node/hostimages":          {"exchange/store", "seed/origin"},
 	"node/logins":              {"seed/origin"},
+	"node/migrate":             {"exchange/store", "mirror/hub", "mirror/names", "seed/preheat"},
 	"node/evidence":            {"exchange"},
 	"node/tags":                {"mirror/grants", "mirror/names"},
 	"node/catalog":             {"exchange/store"},

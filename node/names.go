@@ -26,15 +26,16 @@ type nameService struct {
 	finder   fleet.Finder
 }
 
-func openNameService(cfg *Config, id *identity, f *front, up *upstream, m *mesh, b *blobs) *nameService {
+func openNameService(cfg *Config, last *savedTags, f *front, up *upstream, m *mesh, b *blobs) *nameService {
 	s := &nameService{resolver: f.mirror.Names(), path: inDataDir(cfg, TagsFile), content: b.content}
 	trusted := tagPeers{cfg.Mirror.TagPeers, m}
 	s.tags = tags.New(tags.Config{
 		Resolver: s.resolver, Trusted: trusted.usable, Believed: trusted.among, Seeds: m.seeds.all, Directory: m.dht, Mirrors: up.client.TagMirrors,
 		Members: m.gossip.Count,
 	}, tags.Libp2p{Host: m.host, Addrs: trusted.addrs})
-	s.file = openTagsFile(s.path, id.derivedKey(forTags), f.mirror)
 	s.finder = m.finder()
+	s.file = last.file
+	f.mirror.Restore(last.saved)
 	return s
 }
 

@@ -15,6 +15,22 @@ func HasGrantsMark(file io.Reader) bool {
 	return string(first) == grantsMark
 }
 
+// formatMark is a line of the file that says that its records name no old blobs (package
+// node/migrate). Earlier releases drop it when they start.
+const formatMark = `{"format":4}`
+
+// WasMigrated reports whether the file had the formatMark when it was read.
+func (f *File) WasMigrated() bool { return f.wasMigrated }
+
+// newFormatMark returns the line with the formatMark, if that is due.
+func (f *File) newFormatMark() []byte {
+	if f.hasFormatMark || f.Migrated == nil || !f.Migrated() {
+		return nil
+	}
+	f.hasFormatMark = true
+	return []byte(formatMark + "\n")
+}
+
 // sealedRow is an encrypted row with private names.
 type sealedRow struct {
 	Sealed []byte `json:"sealed"`
