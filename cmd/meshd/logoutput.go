@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/safetext"
 )
 
@@ -38,6 +39,7 @@ func cleanLogs() error {
 
 // newLogCore returns a core that writes entries of all levels in a format of go-log.
 func newLogCore(format logging.LogFormat, out io.Writer) zapcore.Core {
+	out = logDigests{out}
 	c := zap.NewProductionEncoderConfig()
 	c.EncodeTime = zapcore.ISO8601TimeEncoder
 	if format == logging.JSONOutput {
@@ -48,6 +50,16 @@ func newLogCore(format logging.LogFormat, out io.Writer) zapcore.Core {
 		c.EncodeLevel = zapcore.CapitalColorLevelEncoder
 	}
 	return zapcore.NewCore(zapcore.NewConsoleEncoder(c), zapcore.AddSync(logLines{out}), zapcore.DebugLevel)
+}
+
+// logDigests is the output of a log that names blobs by their digests. Each write is one entry.
+type logDigests struct{ out io.Writer }
+
+func (l logDigests) Write(entry []byte) (int, error) {
+	if _, err := io.WriteString(l.out, store.WithDigests(string(entry))); err != nil {
+		return 0, err
+	}
+	return len(entry), nil
 }
 
 // logLines is the output of a log in the text format. Each write is one entry.

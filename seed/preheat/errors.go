@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/meshd-project/meshd/exchange/store"
 )
 
 // Kinds of errors, for errors.Is.
@@ -45,8 +47,8 @@ func skipped(why error) error { return fmt.Errorf("%w: %w", ErrSkipped, why) }
 // maxReason is the maximum length of a stored error message in bytes.
 const maxReason = 500
 
-// clip shortens an error message to maxReason.
-func clip(s string) string { return Shorten(s, maxReason) }
+// clip makes an error message a reason: it names blobs by their digests, and has at most maxReason bytes.
+func clip(s string) string { return Shorten(store.WithDigests(s), maxReason) }
 
 // Shorten cuts an error message to limit bytes, which must be at least 16. It cuts in the middle:
 // the start says what failed, and the end says why.

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/exchange/store"
 )
 
 // Whoever knows the registry and the digest of a private blob can fetch it from the mesh. This file
@@ -57,4 +59,4 @@ var longHex = regexp.MustCompile(`([0-9a-f]{12})[0-9a-f]{12,}`)
 
 // CutDigests shortens the digests in a text. People still recognize them, but nobody can fetch a
 // blob with them.
-func CutDigests(text string) string { return longHex.ReplaceAllString(text, "$1…") }
+func CutDigests(text string) string { return longHex.ReplaceAllString(store.WithDigests(text), "$1…") }
