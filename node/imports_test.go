@@ -87,7 +87,7 @@ var allowed = map[string][]string{
 	"seed/harbor":              {"seed/notify", "seed/preheat"},
 	"seed/keep":                {"seed/preheat"},
 	"seed/notify":              {"seed/preheat"},
-	"seed/preheat":             {"exchange/swarm", "exchange/wire", "seed/platform", "seed/unpack"},
+	"seed/preheat":             {"exchange/store", "exchange/swarm", "exchange/wire", "seed/platform", "seed/unpack"},
 	"seed/platform":            {},
 	"seed/unpack":              {},
 	"dht":                      {},
