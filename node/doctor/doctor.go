@@ -64,6 +64,8 @@ type Node struct {
 	// Bypassed returns the registries whose layers containerd has fetched without this node since
 	// the given time.
 	Bypassed func(ctx context.Context, since time.Time) []string
+	// UntrustedSeeds returns the seeds that would get private blobs if this node trusted them.
+	UntrustedSeeds func(context.Context) []topology.Member
 	// HeldBy says in a sentence which rate limits slow this host; "" if none does.
 	HeldBy func() string
 	Twin   func() string // the address of another host with this node's identity, "" if none is known
@@ -99,7 +101,8 @@ func (n *Node) Examine(ctx context.Context) []Check {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	checks := []func(context.Context) []Check{
-		n.checkReady, n.checkIdentity, n.checkSettings, n.checkMesh, n.checkListing, n.checkSplit, n.checkAddresses, n.checkClocks, n.checkPackets, n.checkPorts,
+		n.checkReady, n.checkIdentity, n.checkSettings, n.checkMesh, n.checkUntrustedSeeds,
+		n.checkListing, n.checkSplit, n.checkAddresses, n.checkClocks, n.checkPackets, n.checkPorts,
 		n.checkPasswords, n.checkDisk, n.checkBucket, n.checkClients, n.checkSnapshotter, n.checkUnpack, n.checkDataDir, n.checkZone, n.checkRegistries,
 		n.checkCredentials, n.checkReads, n.checkPulls, n.checkBypasses, n.checkCacheSize, n.checkLimits, n.checkNeighbourTables,
 	}

@@ -30,7 +30,7 @@ var errNoPeer = errors.New("this host has not joined the mesh")
 // meshChecks are those of doctor's warnings and failures that are about the connection to the mesh.
 type meshChecks []doctor.Check
 
-var meshTopics = []string{"mesh key", "peers", "bootstrap", "allow list", "ports of others", "ports from outside"}
+var meshTopics = []string{"mesh key", "peers", "bootstrap", "allow list", "ports of others", "ports from outside", "trusted seeds"}
 
 func (j *joining) askDoctor(ctx context.Context) (meshChecks, error) {
 	var all meshChecks
