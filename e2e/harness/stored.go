@@ -20,7 +20,11 @@ func StoredAs(d fmt.Stringer) string {
 }
 
 // BlobFile returns the path of a complete blob of RegistryHost on the node's disk.
-func (n *Node) BlobFile(d fmt.Stringer) string { return filepath.Join(n.Dir, "blobs", "blobs", StoredAs(d)) }
+func (n *Node) BlobFile(d fmt.Stringer) string {
+	return filepath.Join(n.Dir, "blobs", "blobs", StoredAs(d))
+}
 
 // PartialFile is BlobFile for a blob that is not complete.
-func (n *Node) PartialFile(d fmt.Stringer) string { return filepath.Join(n.Dir, "blobs", "partial", StoredAs(d)) }
+func (n *Node) PartialFile(d fmt.Stringer) string {
+	return filepath.Join(n.Dir, "blobs", "partial", StoredAs(d))
+}

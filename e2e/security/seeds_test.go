@@ -48,7 +48,12 @@ func TestOnlyTrustedSeedsGetPrivateImages(t *testing.T) {
 	}
 	pull := func() {
 		login := authn.FromConfig(authn.AuthConfig{Username: harness.User, Password: harness.Password})
-		harness.Must(t, harness.LibraryPull(host.Mirror(), push(), login))
+		img := push()
+		harness.Must(t, harness.LibraryPull(host.Mirror(), img, login))
+		pulled, err := harness.LibraryImage(host.Mirror(), img, login)
+		harness.Must(t, err)
+		_, err = pulled.RawConfigFile()
+		harness.Must(t, err)
 	}
 	pull()
 	out, err := host.Run(t, "preheat", "--wait", push().Repo)
@@ -58,12 +63,13 @@ func TestOnlyTrustedSeedsGetPrivateImages(t *testing.T) {
 	}
 	job, err := guest.Run(t, "preheat", "get", strings.Fields(out)[0], "--json")
 	harness.Must(t, err)
-	kept := push()
-	_, err = host.Run(t, "preheat", "--keep", "--scope", "seeds", kept.Repo+"@"+kept.Digest.String())
-	harness.Must(t, err)
 	for _, img := range images {
 		seed.WaitUntilHas(t, img)
 	}
+	kept := push()
+	_, err = host.Run(t, "preheat", "--keep", "--scope", "seeds", kept.Repo+"@"+kept.Digest.String())
+	harness.Must(t, err)
+	awaitOnDisk(t, seed, kept.Digest.Hex)
 
 	known := job + guest.Output() + allFiles(t, guest)
 	for i, img := range images {
@@ -84,9 +90,14 @@ func TestOnlyTrustedSeedsGetPrivateImages(t *testing.T) {
 		t.Errorf("after the guest was named: %s", found)
 	}
 	pull()
-	manifest := images[len(images)-1].Digest.Hex // all trusted seeds copy it
-	guest.WaitFor(t, "a private manifest", time.Minute, func() error {
-		if !strings.Contains(allFiles(t, guest), manifest) {
+	awaitOnDisk(t, guest, images[len(images)-1].Digest.Hex) // all trusted seeds copy the manifest
+}
+
+// awaitOnDisk waits until the path or the content of one of a node's files has a text.
+func awaitOnDisk(t *testing.T, n *harness.Node, text string) {
+	t.Helper()
+	n.WaitFor(t, text, time.Minute, func() error {
+		if !strings.Contains(allFiles(t, n), text) {
 			return errors.New("it is not on the disk")
 		}
 		return nil

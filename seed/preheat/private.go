@@ -59,4 +59,6 @@ var longHex = regexp.MustCompile(`([0-9a-f]{12})[0-9a-f]{12,}`)
 
 // CutDigests shortens the digests in a text. People still recognize them, but nobody can fetch a
 // blob with them.
-func CutDigests(text string) string { return longHex.ReplaceAllString(store.WithDigests(text), "$1…") }
+func CutDigests(text string) string {
+	return longHex.ReplaceAllString(store.WithDigests(text), "$1…")
+}
