@@ -13,6 +13,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -33,6 +34,7 @@ import (
 	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/files/reads"
 	"github.com/meshd-project/meshd/mirror/gateway"
+	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/seed/file"
 )
 
@@ -447,8 +449,8 @@ func TestSmallFileOfTheHubIsCheckedBeforeItIsStored(t *testing.T) {
 	}{
 		"listed":                       {true, []string{"hallo", "hallo", long, "hello"}, "wrong wrong wrong right"},
 		"one bad response":             {false, []string{"hallo", "hello", long}, "wrong right wrong"},
-		"a cache with other ETags":     {false, []string{"hallo", "hallo", "hullo"}, "wrong unknown unknown"},
-		"a long file before any other": {false, []string{long}, "unknown"},
+		"a cache with other ETags":     {false, []string{"hallo", "hallo", "hullo"}, "wrong unknown wrong"},
+		"a long file before any other": {false, []string{long}, "wrong"},
 	} {
 		f, name := newFiles(t, ""), store.File([]byte("x"))
 		f.retain(name, source{hub: true, git: gitName{hello, row.proven}})
@@ -459,6 +461,18 @@ func TestSmallFileOfTheHubIsCheckedBeforeItIsStored(t *testing.T) {
 			if right != (want == "right") || decided == (want == "unknown") {
 				t.Errorf("%s, file %d: right %v, decided %v", what, i, right, decided)
 			}
+		}
+	}
+}
+
+func TestSmallFileThatCannotBeCheckedIsNotShared(t *testing.T) {
+	f := newFiles(t, "")
+	f.cfg.Hub = &Hub{URL: &url.URL{Scheme: "http", Host: "hub.example"}}
+	f.git.opaque = true
+	for _, listed := range []bool{false, true} {
+		v, err := f.HubFile(hub.File{Path: "/x", Size: 1, Git: strings.Repeat("0", 40), Proven: listed}, hub.Access{})
+		if err != nil || v.(*fileVersion).request().From.Has(fetch.Mesh) != listed {
+			t.Errorf("listed %v: %+v, %v", listed, v, err)
 		}
 	}
 }

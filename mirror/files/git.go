@@ -7,7 +7,6 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/verified"
 )
@@ -40,13 +39,14 @@ func (s source) checkGit(body io.ReadCloser) io.ReadCloser {
 //
 // A name that is not proven comes from an ETag. Caches of the hub may use the plain SHA-1 as the
 // ETag, or anything else. So a file that matches neither hash is refused only once. If the same
-// bytes come again, this hub's ETags say nothing about the content.
+// bytes come again, this hub's ETags say nothing about the content, and files that have only such a
+// name are no longer shared.
 type gitChecks struct {
 	// names outlasts the sources, because a range may complete a file after its client has left.
 	names *lru.Cache[digest.Digest, gitName]
 
-	mu      sync.Mutex // guards the fields below
-	etags   etags
+	mu      sync.Mutex                   // guards the fields below
+	opaque  bool                         // the hub's ETags have turned out to be no hashes
 	refused *lru.Cache[string, struct{}] // name and hash of the files that did not match their ETags
 }
 
@@ -54,14 +54,12 @@ func newGitChecks() *gitChecks {
 	return &gitChecks{names: lrucache.New[digest.Digest, gitName](maxSources), refused: lrucache.New[string, struct{}](maxSources)}
 }
 
-// etags is what the hub's ETags have turned out to be.
-type etags uint8
-
-const (
-	untried etags = iota
-	hashes
-	opaque
-)
+// canCheck reports whether a file's name in git can tell whether the file is right.
+func (g *gitChecks) canCheck(name gitName) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return name.proven || !g.opaque
+}
 
 // check compares a file with its name in git. decided is false if that name cannot tell whether
 // the file is right.
@@ -84,13 +82,10 @@ func (g *gitChecks) check(name digest.Digest, stored *io.SectionReader) (right, 
 	got := name.String() + string(git.Sum(nil))
 	switch {
 	case git.Check() == nil, plain.Check() == nil:
-		g.etags = max(g.etags, hashes)
 		return true, true
-	case g.etags == opaque, g.refused.Contains(got):
-		g.etags = opaque
+	case g.refused.Contains(got):
+		g.opaque = true
 		return false, false
-	case g.etags == untried && swarm.LayoutOf(stored.Size()).Pieces() > 1:
-		return false, false // the client has got a part, so an uncertain mismatch would fail its download
 	}
 	g.refused.Add(got, struct{}{})
 	return false, true

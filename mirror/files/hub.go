@@ -88,6 +88,9 @@ func (f *Files) HubFile(h hub.File, a hub.Access) (gateway.File, error) {
 	if h.SHA256 == "" {
 		v.etag = h.Git
 		src.git = gitName{h.Git, h.Proven}
+		if !f.git.canCheck(src.git) && !a.FromPeers {
+			v.name = "" // a bad response would stay in the mesh
+		}
 	} else {
 		v.digest = digest.NewDigestFromEncoded(digest.SHA256, h.SHA256)
 	}
