@@ -2,6 +2,8 @@ package node
 
 import (
 	"bytes"
+	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -105,5 +107,48 @@ func TestSeedReadsAFileWithADigestUnlessItIsPersonal(t *testing.T) {
 		if sent := races.without(t, s.sent.Load()-before, size); sent != size {
 			t.Errorf("%s: the server has sent %d bytes", control, sent)
 		}
+	}
+}
+
+// The server holds back the end of its bad response until the client has the wrong start.
+func TestClientWithAWrongStartCannotResume(t *testing.T) {
+	t.Parallel()
+	s := newFileSite(t, 4<<20)
+	wrong := slices.Clone(s.data)
+	wrong[0]++
+	var spoiled atomic.Bool
+	started := make(chan struct{})
+	s.serveWith(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Checksum-Sha256", digest.FromBytes(s.data).Encoded())
+		w.Header().Set("ETag", `"v1"`)
+		if r.Method != http.MethodGet || spoiled.Swap(true) {
+			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(s.data))
+			return
+		}
+		w.Header().Set("Content-Length", fmt.Sprint(len(wrong)))
+		_, _ = w.Write(wrong[:2<<20])
+		select {
+		case <-started:
+		case <-r.Context().Done():
+		}
+		_, _ = w.Write(wrong[2<<20:])
+	})
+	c := testConfig(t, newKey(t))
+	c.Files.Gateway = []FileHost{s.host(t)}
+	n := launch(t, c, nil)
+	first, err := http.Get(n.mirrorURL("/mesh/" + s.URL + "/f"))
+	close(started)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Body.Close()
+	start, err := io.ReadAll(first.Body)
+	if err == nil || !bytes.HasPrefix(wrong, start) || len(start) == 0 {
+		t.Fatalf("the first response was not cut after a wrong start: %d bytes, %v", len(start), err)
+	}
+	resp, body, err := n.getFile(t, http.MethodGet, s.URL+"/f",
+		"Range", fmt.Sprintf("bytes=%d-", len(start)), "If-Range", first.Header.Get("ETag"))
+	if err != nil || resp.StatusCode != http.StatusOK || !bytes.Equal(body, s.data) {
+		t.Errorf("the client does not start over: %v, %v", resp, err)
 	}
 }

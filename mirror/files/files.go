@@ -94,8 +94,9 @@ type Files struct {
 
 	stop func() // stops answering peers
 
-	sources   *lru.Cache[digest.Digest, source]   // where the files of these names are read
-	conflicts *lru.Cache[digest.Digest, conflict] // files that have come with another content
+	sources   *lru.Cache[digest.Digest, source]    // where the files of these names are read
+	conflicts *lru.Cache[digest.Digest, conflict]  // files that have come with another content
+	spoiled   *lru.Cache[digest.Digest, time.Time] // when a client first got bytes that failed their digest
 	git       *gitChecks
 
 	mu   sync.Mutex
@@ -114,6 +115,7 @@ func New(cfg Config) *Files {
 	f := &Files{
 		cfg: cfg, refs: make(map[digest.Digest]int), sources: lrucache.New[digest.Digest, source](maxSources),
 		conflicts: lrucache.New[digest.Digest, conflict](maxSources),
+		spoiled:   lrucache.New[digest.Digest, time.Time](maxSources),
 		git:       newGitChecks(), hasher: file.NewHasher(cfg.MeshKey),
 	}
 	f.client = file.New(file.Config{Control: f.control(cfg.Allow.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})

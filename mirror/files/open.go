@@ -162,6 +162,10 @@ func (o *openFile) WriteRange(ctx context.Context, w io.Writer, off, n int64) er
 	if err == nil {
 		o.got = byterange.Run{Off: off, End: off + n}
 	}
+	if v.info.Digest != "" && (errors.Is(err, exchange.ErrRestarted) || errors.Is(err, exchange.ErrCorruptOrigin)) {
+		// Only once, or clients would start over for ever if the digest itself is wrong.
+		v.files.spoiled.ContainsOrAdd(v.name, time.Now())
+	}
 	if errors.Is(err, verified.ErrMismatch) && o.IsStored() {
 		v.files.refuse(v.name)
 	}

@@ -71,11 +71,18 @@ func (v *fileVersion) Info() gateway.Info {
 // tag returns the version's ETag, which is the same on every node. It is not the name in the mesh,
 // because that would give access to the file. A version without a strong validator has no ETag,
 // even if its digest is known, because the digest is verified only at the end.
+//
+// The ETag changes on this node when a client has got bytes that fail the server's digest. That
+// client may know no digest, so it has to start over if it resumes with If-Range.
 func (v *fileVersion) tag() string {
 	if !v.source.version.Strong() {
 		return ""
 	}
-	return v.source.request.Tag(v.source.version, v.files.hasher)
+	tag := v.source.request.Tag(v.source.version, v.files.hasher)
+	if at, ok := v.files.spoiled.Get(v.name); ok {
+		return fmt.Sprintf("%s.%x", tag, at.UnixNano())
+	}
+	return tag
 }
 
 // Waiting implements gateway.File. For files that are not shared it returns the zero value.
