@@ -87,7 +87,7 @@ func (d *DHT) findLiving(ctx context.Context, key cid.Cid, tell func([]peer.Addr
 		ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 		defer cancel()
 		err := d.host.Connect(ctx, p)
-		if err != nil && len(p.Addrs) == 0 && d.cfg.Members.Count() >= d.cfg.Sizes.Large { // old servers lack keepAddrs
+		if err != nil && len(p.Addrs) == 0 && d.cfg.Members.Count() >= d.cfg.Sizes.Large { // the server has lost its addresses
 			p.Addrs = d.Locate(ctx, p.ID, nil)
 			err = d.host.Connect(ctx, p)
 		}

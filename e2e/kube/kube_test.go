@@ -48,7 +48,7 @@ func TestKube(t *testing.T) {
 		{"a node joins in an outage", r.joinInOutage},
 		{"that node gets the kept images", r.keepOnLateNode},
 		{"uninstall", r.uninstall},
-		{"upgrades from earlier releases", r.upgradeReleased},
+		{"upgrade from the last release", r.upgradeReleased},
 	} {
 		start := time.Now()
 		stage.run()

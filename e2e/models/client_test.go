@@ -62,7 +62,7 @@ type client struct {
 // endpointOf returns the HF_ENDPOINT that the manual recommends for a node.
 func endpointOf(n *harness.Node) string { return "http://" + n.Mirror() }
 
-// clientOf returns a client of a node. Its endpoint has the path /hf, which older nodes need.
+// clientOf returns a client of a node. Its endpoint has the path /hf.
 func clientOf(n *harness.Node, token string) client {
 	return client{endpoint: endpointOf(n) + "/hf", token: token}
 }

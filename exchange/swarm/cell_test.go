@@ -18,8 +18,8 @@ func newNetWithCells(size int64) *swarmtest.Net {
 	return n
 }
 
-// newLargeZone draws a large zone, and perhaps a small one beside it. Some of the nodes may be of a
-// release that has no cells.
+// newLargeZone draws a large zone, and perhaps a small one beside it. Some of the nodes may take
+// the zone for small, and form no cells.
 func newLargeZone(t *rapid.T) *randomMesh {
 	draw := func(what string, least, most int) int { return rapid.IntRange(least, most).Draw(t, what) }
 	size := int64(draw("MiB", 1, 20)) << 20
@@ -29,11 +29,11 @@ func newLargeZone(t *rapid.T) *randomMesh {
 	withoutCells := withCells
 	withoutCells.SmallMesh = 1000
 	near, far, seeds := draw("near", 12, 24), draw("far", 0, 3), draw("seeds", 0, 1)
-	old := draw("old nodes", 0, 1) * draw("how many", 1, near)
-	m.logf("%d bytes, cells of %d, %d+%d nodes, %d seeds, %d old nodes", size, withCells.Cell, near, far, seeds, old)
+	apart := draw("without cells", 0, 1) * draw("how many", 1, near)
+	m.logf("%d bytes, cells of %d, %d+%d nodes, %d seeds, %d without cells", size, withCells.Cell, near, far, seeds, apart)
 	for i := range near + far {
 		m.net.Config = withCells
-		if i >= near-old && i < near {
+		if i >= near-apart && i < near {
 			m.net.Config = withoutCells
 		}
 		zone := "a"

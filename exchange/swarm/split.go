@@ -11,7 +11,7 @@ import (
 //
 // The reader announces the split with a Claim that releases the short stripes. It keeps its lease on the
 // whole stripe, even if it reads no short stripe itself (leaveSplit). So a node that has missed the
-// Claim, or runs an earlier release, does not read the blob again.
+// Claim does not read the blob again.
 
 const (
 	// A split wastes the bytes that are on their way in the stopped response. So a stripe is split only
@@ -140,10 +140,10 @@ func (o *originReads) leasesSplitStripe() bool {
 	return false
 }
 
-// leaveSplit leaves a split stripe to the nodes that are nearer to the origin. It asks whether they know
-// splits, by claiming the short stripe that they would read first. If another node holds that stripe, this
-// node keeps the lease on the whole one. If the claim is granted, the nearer nodes probably all run an
-// earlier release. They need the lease on the whole stripe, so this node gives it back.
+// leaveSplit leaves a split stripe to the nodes that are nearer to the origin. It asks whether they
+// know of the split, by claiming the short stripe that they would read first. If another node holds
+// that stripe, this node keeps the lease on the whole one. If the claim is granted, the nearer nodes
+// have probably missed the split. They need the lease on the whole stripe, so this node gives it back.
 func (o *originReads) leaveSplit() {
 	b := o.b
 	short := b.claims.stripes[b.wholeStripes:]

@@ -66,17 +66,17 @@ func TestZonesShareASmallBlobThatIsSlowToRead(t *testing.T) {
 	}
 }
 
-// pullBesideEarlierRelease lets a host that is far from the origin begin a pull, and split the blob. The
-// hosts of two nearer zones follow. Those in the zones named by earlier know no short stripes, like the
-// nodes of an earlier release. It returns how many bytes the origin has sent beyond one copy.
-func pullBesideEarlierRelease(t *testing.T, size int64, races bool, earlier ...string) int64 {
+// pullBesideUnawareNodes lets a host that is far from the origin begin a pull, and split the blob. The
+// hosts of two nearer zones follow. Those in the zones named by unaware know no short stripes, as if
+// they had missed the split. It returns how many bytes the origin has sent beyond one copy.
+func pullBesideUnawareNodes(t *testing.T, size int64, races bool, unaware ...string) int64 {
 	t.Helper()
 	net := netWithoutRaces(size, 1e6, false)
 	net.Config.WaitForPeers = !races
 	usual := net.Config.StripeBytes
 	for _, zone := range []string{"far", "b", "c"} {
 		net.Config.StripeBytes = usual
-		if slices.Contains(earlier, zone) {
+		if slices.Contains(unaware, zone) {
 			net.Config.StripeBytes += swarm.MinPieceSize // an odd number of pieces cannot be halved
 		}
 		for range 5 {
@@ -99,9 +99,9 @@ func pullBesideEarlierRelease(t *testing.T, size int64, races bool, earlier ...s
 	return net.Origin.Sent - size
 }
 
-func TestEarlierReleaseDoesNotReadWhatNearerNodesShare(t *testing.T) {
+func TestUnawareNodeDoesNotReadWhatNearerNodesShare(t *testing.T) {
 	for size := int64(8 * mib); size <= 16*mib; size += 4 * mib {
-		if extra := pullBesideEarlierRelease(t, size, false, "b"); extra != costOfSplit {
+		if extra := pullBesideUnawareNodes(t, size, false, "b"); extra != costOfSplit {
 			t.Errorf("%d bytes of a blob of %d were read twice, want %d", extra, size, costOfSplit)
 		}
 	}
@@ -109,10 +109,10 @@ func TestEarlierReleaseDoesNotReadWhatNearerNodesShare(t *testing.T) {
 
 // The piece of a race shows that ranges work, so the first request ends. If nobody went on, the hosts
 // would win their races, and each zone would read a copy.
-func TestEarlierReleaseGoesOnIfNoNearerNodeKnowsSplits(t *testing.T) {
+func TestUnawareNodeGoesOnIfNoNearerNodeKnowsSplits(t *testing.T) {
 	const costOfRaces = 3 * swarm.MinPieceSize
 	for size := int64(12 * mib); size <= 16*mib; size += 2 * mib {
-		if extra := pullBesideEarlierRelease(t, size, true, "b", "c"); extra != costOfRaces {
+		if extra := pullBesideUnawareNodes(t, size, true, "b", "c"); extra != costOfRaces {
 			t.Errorf("%d bytes of a blob of %d were read twice, want %d", extra, size, costOfRaces)
 		}
 	}

@@ -49,9 +49,6 @@ type Arrival struct {
 	Held    bool `json:"held"` // the client gets no response, so the check has to end its pull
 }
 
-// ErrOldNode means that the node does not know checks, and would pass the pull on to the registry.
-var ErrOldNode = errors.New("the running node is older than this program")
-
 // Ask returns what has arrived so far at the mirror on HOST:PORT. Call it also before the pull, so
 // that the node expects the check.
 func (id ID) Ask(ctx context.Context, mirror string) (Arrival, error) {
@@ -66,7 +63,7 @@ func (id ID) Ask(ctx context.Context, mirror string) (Arrival, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return Arrival{}, ErrOldNode
+		return Arrival{}, errors.New(resp.Status)
 	}
 	var a Arrival
 	err = json.NewDecoder(io.LimitReader(resp.Body, 1<<10)).Decode(&a)

@@ -19,12 +19,13 @@ const ManifestType = v1.MediaTypeImageManifest
 
 const (
 	artifactType = "application/vnd.meshd.hub.snapshot"
-	// partialType is the same for a list that may lack some files. Older nodes take each list for complete.
+	// partialType is the same for a list that may lack some files.
 	partialType = artifactType + ".partial"
-	// completeAnnotation of a manifest says that it has all files. Those of older nodes may lack some.
+	// completeAnnotation of a manifest says that it has all files. Those that earlier releases
+	// have stored may lack some.
 	completeAnnotation = "meshd.complete"
-	// filesAnnotation of a layer has JSON: what the hub said about its file. The layers of older nodes
-	// have several small files. Package seed/preheat reads their names.
+	// filesAnnotation of a layer has JSON: what the hub said about its file. A layer that an earlier
+	// release has stored may have several small files. Package seed/preheat reads their names.
 	filesAnnotation = "meshd.files"
 )
 

@@ -55,7 +55,8 @@ type locatedLayer struct {
 const maxLayers = 1 << 17
 
 // Layer returns the files of a layer of a manifest that List has returned or Keep has taken: one, or
-// several if the manifest is from an older node. authorization is for files that not everybody may read.
+// several if an earlier release has stored the manifest. authorization is for files that not
+// everybody may read.
 func (h *Hub) Layer(repository string, d digest.Digest, authorization string) (files []gateway.File, err error) {
 	l, ok := h.layers.Get(layerKey{repository, d})
 	if !ok {

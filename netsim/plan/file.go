@@ -140,7 +140,7 @@ func (s *survey) writeZones(f *scenarioFile) {
 		mark := measured
 		if slices.Contains(s.Incomplete, z.Name) {
 			mark = assumed
-			f.put("", "%sZone %s may have more hosts: its known nodes do not answer, or are too old to list the others.", warningPrefix, zoneName(z.Name))
+			f.put("", "%sZone %s may have more hosts: its known nodes do not answer.", warningPrefix, zoneName(z.Name))
 		}
 		f.put(mark, "    hosts: %d", s.pullers(z))
 		s.writeSeeds(f, z)

@@ -17,8 +17,7 @@ type Question struct {
 	After string // an image whose layers are on the hosts already; may be ""
 }
 
-// survey is what a node says about its mesh, as far as a plan needs it. Fields that an older node
-// lacks stay empty.
+// survey is what a node says about its mesh, as far as a plan needs it.
 type survey struct {
 	Day   total
 	Zones []surveyedZone
@@ -36,7 +35,6 @@ type survey struct {
 			ZoneRTTs map[string]float64 `json:"zone_rtt_ms"`
 		}
 	}
-	peers []host
 }
 
 type surveyedZone struct {
@@ -74,7 +72,7 @@ type host struct {
 	role role
 }
 
-// has reports whether the host has layer i of an image. Older nodes only count their layers.
+// has reports whether the host has layer i of an image.
 func (h *host) has(i int, of *image) bool {
 	return h.Image.Blobs >= len(of.Layers) || i < len(h.Image.Which) && h.Image.Which[i]
 }
@@ -92,13 +90,10 @@ func Survey(ctx context.Context, get Get, q Question) ([]byte, error) {
 			return nil, err
 		}
 		if s.after = before.Image; s.after == nil || len(s.after.Layers) == 0 {
-			return nil, errors.New("the node is too old to list the layers that two images share")
+			return nil, errors.New("the node lists no layers of the image that the hosts have")
 		}
 	}
 	if err := get(ctx, "/v1/status", &s.status); err != nil {
-		return nil, err
-	}
-	if err := get(ctx, "/v1/peers", &s.peers); err != nil {
 		return nil, err
 	}
 	if len(s.Zones) == 0 {
@@ -136,16 +131,12 @@ func (s *survey) rtt(a, b string) time.Duration {
 	return time.Duration(cmp.Or(pinged, estimated) * float64(time.Millisecond)).Round(10 * time.Microsecond)
 }
 
-// unreachable returns how many hosts of a zone say that they cannot be dialled. An older node tells
-// that only of its peers.
-func (s *survey) unreachable(zone string) int {
-	count := func(all []host) (n int) {
-		for _, h := range all {
-			if h.Zone == zone && h.Unreachable && !h.Seed {
-				n++
-			}
+// unreachable returns how many hosts of a zone say that they cannot be dialled.
+func (s *survey) unreachable(zone string) (n int) {
+	for _, h := range s.Hosts {
+		if h.Zone == zone && h.Unreachable && !h.Seed {
+			n++
 		}
-		return n
 	}
-	return max(count(s.Hosts), count(s.peers))
+	return n
 }

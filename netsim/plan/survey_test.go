@@ -34,11 +34,10 @@ func TestSurveyTakesWhatTheMeshHasMeasured(t *testing.T) {
 	s := parse(t, mustSurvey(t, Question{Image: "v7", After: "v6"}, map[string]string{
 		"/v1/fleet?image=v7&traffic=true": `{"day": {"pulled": 3000},
 			"zones": [{"name": "a", "hosts": 2, "seeds": 1, "day": {"origin": 9}}, {"name": "b", "hosts": 2}],
-			"hosts": [{"zone": "a"}, {"zone": "a", "seed": true}, ` + far + `, ` + far + `],
+			"hosts": [{"zone": "a"}, {"zone": "a", "seed": true}, ` + far + `, {"unreachable": true, ` + far[1:] + `],
 			"image": {"name": "v7", "layers": [{"digest": "base", "size": 900}, {"digest": "new", "size": 100}]}}`,
 		"/v1/fleet?image=v6": `{"image": {"layers": [{"digest": "base", "size": 900}]}}`,
 		"/v1/status":         `{"zone": "a", "zones": [{"zone": "b", "median_rtt_ms": 80}]}`,
-		"/v1/peers":          `[{"zone": "b", "unreachable": true}]`,
 	}))
 	a, b := s.Zones[0], s.Zones[1]
 	if a.Hosts != 2 || a.SeedsAmongHosts != 1 || a.Seeds != 0 || !near(b.In, 1e6) || !near(b.Assumed.Link.Seen, 9e6) || !near(b.Limits.Upload, 2e6) || b.Unreachable != 0.5 {
@@ -49,7 +48,7 @@ func TestSurveyTakesWhatTheMeshHasMeasured(t *testing.T) {
 	}
 }
 
-func TestSurveyOfOldNodesMarksWhatItAssumes(t *testing.T) {
+func TestSurveyWithoutMeasurementsMarksWhatItAssumes(t *testing.T) {
 	text := mustSurvey(t, Question{Image: "v7"}, map[string]string{
 		"/v1/fleet?image=v7&traffic=true": `{"zones": [{"name": "", "hosts": 1}], "hosts": [{}],
 			"image": {"name": "v7", "blobs": 2, "bytes": 1000}}`,

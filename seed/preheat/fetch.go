@@ -22,8 +22,8 @@ const (
 
 // newOrder returns the order for an image with these contents.
 func newOrder(r Request, c Contents) fetchOrder {
-	// The order for a model is always private, because older nodes find its small files only by
-	// their private names.
+	// The order for a model is always private, so that nodes may use their tokens. A hub that limits
+	// anonymous requests demands one even for public files.
 	o := fetchOrder{Ref: r.Image.Ref, Private: c.Private || r.Image.Model, Layers: c.Layers}
 	o.Tag, o.Root, o.Attestations = r.Image.Tag, c.Digest, c.Attested.Attestations
 	o.incomplete = c.Attested.Err != nil

@@ -151,7 +151,7 @@ type Node struct {
 	Reason string `json:"reason,omitempty"`
 	Do     string `json:"do,omitempty"` // the remedy for Reason, in a job with Keep
 	// Note is for a node that succeeded. It says why its runtime may have read layers from the
-	// registry, or that the node is too old to confirm that it keeps the image.
+	// registry.
 	Note   string      `json:"note,omitempty"`
 	Layers []NodeLayer `json:"layers,omitempty"` // empty after the node has succeeded
 }

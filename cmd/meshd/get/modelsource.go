@@ -82,7 +82,7 @@ func (s *modelSource) list(ctx context.Context, repository, revision, auth strin
 }
 
 // RoundTrip sends a request to the node and learns which hub the node uses. The user's token is for
-// that hub, and must not go to another if the node stops. Older nodes do not name their hub.
+// that hub, and must not go to another if the node stops.
 func (s *modelSource) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set(hub.URLHeader, "1")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
@@ -84,24 +83,10 @@ func (c *common) probe(ctx context.Context, h host, routes []Route) []Route {
 	if h.root != "/" || c.DryRun {
 		return routes
 	}
-	node, ok := hostOfNode(ctx, &c.AdminFlags)
-	switch {
-	case ok && node.isNode(h.addr):
+	if node, ok := hostOfNode(ctx, &c.AdminFlags); ok && node.isNode(h.addr) {
 		probeAll(ctx, &c.AdminFlags, routes)
-	case !ok && slices.ContainsFunc(routes, Route.needsNode) && c.isOldNode(ctx):
-		for i, r := range routes {
-			if r.needsNode() {
-				routes[i] = r.unknownToProxy()
-			}
-		}
 	}
 	return routes
-}
-
-// isOldNode reports whether a node responds that does not know of setup's files.
-func (c *common) isOldNode(ctx context.Context) bool {
-	responds := func(path string) bool { return c.Do(ctx, http.MethodGet, path, nil, nil) == nil }
-	return responds("/v1/status") && !responds("/v1/doctor/host")
 }
 
 // failureOf returns an error if the setup does not do what its flags have asked for.

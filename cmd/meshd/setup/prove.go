@@ -124,7 +124,7 @@ func (e *noProofError) Error() string { return e.why }
 func (c client) pull(ctx context.Context, h host, below string, login daemons.Login) (routecheck.Arrival, error) {
 	id := routecheck.NewID()
 	if _, err := id.Ask(ctx, h.local); err != nil {
-		return routecheck.Arrival{}, c.whyUnproved(ctx, err)
+		return routecheck.Arrival{}, c.whyUnproved(ctx)
 	}
 	pulling, endPull := context.WithCancel(ctx)
 	defer endPull()
@@ -146,7 +146,7 @@ func (c client) pull(ctx context.Context, h host, below string, login daemons.Lo
 		case pullErr := <-ended:
 			last, err := id.Ask(ctx, h.local)
 			if err != nil {
-				return seen, c.whyUnproved(ctx, err)
+				return seen, c.whyUnproved(ctx)
 			}
 			return last, pullErr
 		}
@@ -154,13 +154,10 @@ func (c client) pull(ctx context.Context, h host, below string, login daemons.Lo
 }
 
 // whyUnproved explains why the node could not be asked.
-func (c client) whyUnproved(ctx context.Context, err error) error {
-	switch {
-	case ctx.Err() != nil:
+func (c client) whyUnproved(ctx context.Context) error {
+	if ctx.Err() != nil {
 		why := fmt.Sprintf("%s's request has not reached the node within %v", c.name, proofTimeout)
 		return &noProofError{fault{why, "meshd doctor"}}
-	case errors.Is(err, routecheck.ErrOldNode):
-		return &noProofError{fault{err.Error(), "systemctl restart meshd"}}
 	}
 	return &noProofError{fault{"the node does not respond", "systemctl start meshd"}}
 }

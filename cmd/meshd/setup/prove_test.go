@@ -46,11 +46,11 @@ func (f *fakeClient) Pull(ctx context.Context, image string, login daemons.Login
 	return err
 }
 
-// startNode returns a host whose node knows checks, unless it is old.
-func startNode(t *testing.T, old bool) host {
+// startNode returns a host whose node knows checks.
+func startNode(t *testing.T) host {
 	checks := routecheck.NewNode()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if old || !checks.Serve(w, r) {
+		if !checks.Serve(w, r) {
 			http.NotFound(w, r)
 		}
 	}))
@@ -69,7 +69,7 @@ func TestOnlyWhatTheNodeHasSeenIsMesh(t *testing.T) {
 	const refused = "docker.io says no"
 	for name, row := range map[string]struct {
 		client          fakeClient
-		asksNode, old   bool
+		asksNode        bool
 		reloads         []string
 		public, private Way
 		level           doctor.Level
@@ -112,13 +112,9 @@ func TestOnlyWhatTheNodeHasSeenIsMesh(t *testing.T) {
 			client: fakeClient{files: func() Route { r := right.bypass("behind", "move"); r.shadowed = true; return r }()}, asksNode: true,
 			public: Bypass, private: Bypass, level: doctor.Warn, remedy: "move",
 		},
-		"the node is old": {
-			client: fakeClient{files: right}, asksNode: true, old: true,
-			public: NotChecked, private: NotChecked, level: doctor.Skipped, remedy: "systemctl restart meshd",
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := startNode(t, row.old)
+			h := startNode(t)
 			h.reloads = row.reloads
 			if row.asksNode {
 				row.client.mirror = h.url()

@@ -143,8 +143,6 @@ func (r Route) bypassWithAdvice(why, advice string) Route {
 	return r.bypass(why, "")
 }
 
-func (r Route) needsNode() bool { return r.proxied }
-
 // Remedy returns the command or advice that fixes the route, "" if it needs none.
 func (r Route) Remedy() string {
 	remedy := cmp.Or(r.Command, r.advice)
