@@ -128,7 +128,7 @@ var allowed = map[string][]string{
 	"e2e/files":                {},
 	"e2e/formats":              {"mirror/hub/hubtest", "seed/origin/origintest"},
 	"e2e/formats/write":        {"e2e/formats", "mirror/hub/hubtest", "netsim/testbed", "seed/origin/origintest"},
-	"e2e/harness":              {"e2e/table", "e2e/testkit", "exchange/swarm", "netsim/testbed"},
+	"e2e/harness":              {"e2e/table", "e2e/testkit", "exchange/store", "exchange/swarm", "netsim/testbed"},
 	"e2e/histories":            {},
 	"e2e/lab":                  {},
 	"e2e/lazy":                 {},

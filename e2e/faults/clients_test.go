@@ -51,7 +51,7 @@ func TestHangUpsLeaveNothingBehind(t *testing.T) {
 		return nil
 	})
 	for path := range n.Files(t) {
-		if name := filepath.Base(path); !strings.Contains(path, harness.StoredAs(b.Hash)) && name != "lock" && name != "index" {
+		if name := filepath.Base(path); !strings.HasPrefix(name, filepath.Base(n.BlobFile(b.Hash))) && name != "lock" && name != "index" {
 			t.Errorf("stray file: %s", path)
 		}
 	}
