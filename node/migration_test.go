@@ -370,3 +370,27 @@ func TestUpgradeAfterADowngrade(t *testing.T) {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }
+
+// Releases before format 3 save no refusals, so the grants from before their run must not count.
+func TestGrantsEndWithADowngradeToFormat2(t *testing.T) {
+	t.Parallel()
+	s, old := newOldSite(t, 3), newOldSite(t, 2)
+	if err := os.Rename(filepath.Join(old.dir, "host", TagsFile), filepath.Join(s.dir, "host", TagsFile)); err != nil {
+		t.Fatal(err)
+	}
+	c := s.config(t, "host")
+	grants := inDataDir(&c, config.GrantsFile)
+	before, err := os.ReadFile(grants)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.beginOutage()
+	n := launch(t, c, nil)
+	if after, _ := os.ReadFile(grants); len(after) >= len(before) {
+		t.Errorf("the grants file has %d bytes, and had %d", len(after), len(before))
+	}
+	private := formats.Images[slices.IndexFunc(formats.Images, func(i formats.Image) bool { return i.Private })]
+	if private.Pull(t.Context(), n.mirrorURL("")) == nil {
+		t.Errorf("%s is served", private)
+	}
+}
