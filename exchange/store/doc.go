@@ -85,7 +85,8 @@
 //
 // Scoped makes the name of a blob from its registry and its digest. File makes the name of a file
 // without a known digest from what identifies it. Both have the type of a digest. The name does not
-// say who may read the blob: it counts as private until MarkPublic.
+// say who may read the blob: it counts as private until MarkPublic. Config.Migration renames the
+// blobs of earlier formats (migrate.go).
 //
 // # Room
 //
