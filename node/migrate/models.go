@@ -85,8 +85,8 @@ func (p planner) addIfSmallPrivateFile(file store.Info) {
 	}
 }
 
-// modelFileName returns the new name of a file whose old name was no plain digest. The list of its model
-// must have been added.
+// modelFileName returns the new name of a file whose old name was no plain digest. The list of
+// its model must have been added.
 func (p planner) modelFileName(old digest.Digest) digest.Digest {
 	p.addLargePrivateFile(old)
 	for name := range p.moves[old] { // it has at most one
