@@ -47,7 +47,7 @@ func BenchmarkSeedStorage(b *testing.B) {
 	var straight, cold, warm, origin, local []float64
 	var coldServer, coldNode, originServer, originNode []float64
 	for b.Loop() {
-		straight = append(straight, readObject(b, g, "blobs/"+harness.StoredAs(x.Hash), int64(size)))
+		straight = append(straight, readObject(b, g, g.KeyOf(x.Hash), int64(size)))
 		bucket.RestartEmpty(b)
 		sent, server, own := r.Proxy.Counts().BlobBytes, cpuSeconds(b, g.Process), cpuSeconds(b, bucket.Process)
 		cold = append(cold, curl(b, url(bucket)))

@@ -41,7 +41,7 @@ func checkInBucket(t testing.TB, g *harness.S3Server, img *harness.Image) {
 func bucketError(g *harness.S3Server, img *harness.Image) error {
 	var errs []error
 	for _, b := range img.Blobs() {
-		data, err := os.ReadFile(filepath.Join(g.Dir, "blobs", harness.StoredAs(b.Digest)))
+		data, err := os.ReadFile(filepath.Join(g.Dir, g.KeyOf(b.Digest)))
 		sum := sha256.Sum256(data)
 		if err != nil || hex.EncodeToString(sum[:]) != b.Digest.Hex {
 			errs = append(errs, fmt.Errorf("%s in the bucket: %d bytes (%v)", b.Digest, len(data), err))
@@ -54,7 +54,7 @@ func bucketError(g *harness.S3Server, img *harness.Image) error {
 // adds a file that is not from meshd.
 func corruptBucket(t testing.TB, g *harness.S3Server, img *harness.Image) {
 	t.Helper()
-	at := func(i int) string { return filepath.Join(g.Dir, "blobs", harness.StoredAs(img.Blobs()[i].Digest)) }
+	at := func(i int) string { return filepath.Join(g.Dir, g.KeyOf(img.Blobs()[i].Digest)) }
 	data, err := os.ReadFile(at(1))
 	harness.Must(t, err)
 	data[len(data)/2]++
