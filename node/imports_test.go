@@ -35,7 +35,7 @@ var allowed = map[string][]string{
 		"seed/origin", "seed/preheat", "seed/storage", "dht", "dht/gossip", "exchange", "exchange/pace", "exchange/store",
 	},
 	"node/doctor": {
-		"node/bootstrap", "node/config", "node/outdated", "node/p2p", "node/reach", "node/topology", "node/trust", "node/zonesource", "seed/keep", "seed/origin", "seed/storage", "seed/unpack", "exchange", "exchange/store",
+		"node/bootstrap", "node/config", "node/outdated", "node/p2p", "node/reach", "node/topology", "node/trust", "node/zonesource", "seed/keep", "seed/origin", "seed/preheat", "seed/storage", "seed/unpack", "exchange", "exchange/store",
 	},
 	"node/config": {
 		"node/bootstrap", "node/p2p", "node/topology", "node/zonesource", "mirror/proxy", "seed/file", "seed/notify",
