@@ -114,15 +114,11 @@ func (b preheatBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(i
 		return preheatError(err)
 	}
 	layer, err := b.hub.Layer(w.Ref.Repository, w.Digest, w.Authorization)
-	switch {
-	case err == nil:
-		err = b.Origin.files.FetchHub(ctx, layer, progress)
-	case w.Private:
-		err = b.Exchange.Fetch(ctx, fetch.Request{Kind: fetch.File, Ref: w.Ref, Digest: w.Digest, Size: w.Size, Private: true, From: fetch.Peers}, progress)
-	default:
-		return fmt.Errorf("%w: %w", preheat.ErrUnknown, err)
+	if err == nil {
+		return preheatError(b.Origin.files.FetchHub(ctx, layer, progress))
 	}
-	return preheatError(err)
+	q := fetch.Request{Kind: fetch.File, Ref: w.Ref, Digest: w.Digest, Size: w.Size, Private: w.Private, From: fetch.Peers}
+	return preheatError(b.Exchange.Fetch(ctx, q, progress))
 }
 
 func preheatWant(w preheat.Want) fetch.Request {

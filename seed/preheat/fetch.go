@@ -22,9 +22,7 @@ const (
 
 // newOrder returns the order for an image with these contents.
 func newOrder(r Request, c Contents) fetchOrder {
-	// The order for a model is always private, so that nodes may use their tokens. A hub that limits
-	// anonymous requests demands one even for public files.
-	o := fetchOrder{Ref: r.Image.Ref, Private: c.Private || r.Image.Model, Layers: c.Layers}
+	o := fetchOrder{Ref: r.Image.Ref, Private: c.Private, Layers: c.Layers}
 	o.Tag, o.Root, o.Attestations = r.Image.Tag, c.Digest, c.Attested.Attestations
 	o.incomplete = c.Attested.Err != nil
 	if !c.Private {
@@ -98,7 +96,7 @@ func (m *Manager) noteImage(ctx context.Context, o fetchOrder, authorization str
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	m.cfg.Fetched(ctx, Image{Ref: o.Ref, Tag: o.Tag, Digest: o.Root}, o.Attestations, o.Private && len(o.Documents) == 0, authorization)
+	m.cfg.Fetched(ctx, Image{Ref: o.Ref, Tag: o.Tag, Digest: o.Root}, o.Attestations, o.Private, authorization)
 }
 
 // cacheHere fetches the blobs of an order into this node's cache, without unpacking them.
@@ -206,8 +204,12 @@ func (o fetchOrder) imageKey() string {
 	return o.Repository + "@" + o.Layers[len(o.Layers)-1].Digest.String()
 }
 
+// usesCredentials reports whether a node reads with its credentials. The hub gets a token for a public
+// file only if it limits anonymous requests.
+func (o fetchOrder) usesCredentials() bool { return o.Private || o.Model }
+
 func (m *Manager) fetchBlobs(ctx context.Context, o fetchOrder, authorization string, tell func(report)) {
-	if !o.Private {
+	if !o.usesCredentials() {
 		authorization = ""
 	}
 	var all sync.WaitGroup
