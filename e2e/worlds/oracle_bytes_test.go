@@ -5,6 +5,8 @@ package worlds
 import (
 	"cmp"
 	"slices"
+
+	"github.com/meshd-project/meshd/internal/byterange"
 )
 
 const (
@@ -18,18 +20,25 @@ const (
 )
 
 // cost returns how many bytes of a layer one try of a pull may take from a source. That is what the
-// client reads, but a range costs the pieces that cover it (docs/lazy.md).
+// client reads, but a range costs the pieces that cover it (docs/lazy.md). Bytes that two of its
+// ranges have in common are read once more.
 func (o *oracle) cost(p pull, layer *blob) int64 {
 	if o.imageOf(p, o.images) != layer.of {
 		return 0
 	}
-	var direct int64
+	var direct, repeated int64
+	var got byterange.Set
 	pieces := map[int64]bool{}
 	for _, s := range p.spans(layer) {
 		if o.registry == noRanges {
 			s = span{0, layer.size()}
 		}
 		direct += s.end - s.start
+		run := byterange.Run{Off: s.start, End: s.end}
+		for _, common := range got.Within(run) {
+			repeated += common.End - common.Off
+		}
+		got.Add(run)
 		for i := s.start / piece; i*piece < s.end; i++ {
 			pieces[i] = true
 		}
@@ -48,9 +57,9 @@ func (o *oracle) cost(p pull, layer *blob) int64 {
 	case direct > 0 && p.client == resumed && !o.hosts[p.host].roomy():
 		return direct + min(layer.size()/2, window)
 	case direct > 0 && (layer.size() <= mib || !p.client.readsLittle()): // the whole layer may follow
-		return max(direct, layer.size())
+		return max(direct, layer.size()+repeated)
 	}
-	return max(direct, covering)
+	return max(direct, covering+repeated)
 }
 
 // sent returns how many bytes of a layer the sources have sent in a step, without those that may

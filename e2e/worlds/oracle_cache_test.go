@@ -59,8 +59,12 @@ func (o *oracle) roomNeededSince(host, first int) int64 {
 				}
 			}
 		}
+		most := layer.size()
+		if o.content[layer.of.name].lacksDigest() {
+			most *= 2 // the first read stays until the second is complete
+		}
 		if layer.size() <= h.cache && layer != layer.of.config {
-			sum += min(fetched+stored, layer.size())
+			sum += min(fetched+stored, most)
 		}
 	}
 	return sum

@@ -56,6 +56,7 @@ type Download struct {
 // progress is how far this host's latest download of a version has come.
 type progress struct {
 	read     ID
+	name     digest.Digest
 	again    bool
 	inRanges bool          // it has not begun with a request for the whole file
 	got      byterange.Set // in complete responses
@@ -158,14 +159,27 @@ func (d *Download) hasEnded() bool {
 	return !time.Now().Before(d.endsAt)
 }
 
-// Open notes that the client begins to get the file, or only a part of it.
+// Open notes that the client begins to get the file, or only a part of it. It deletes what an
+// earlier download has left of another read, because no download will get those pieces.
 func (d *Download) Open(part bool) {
+	if left := d.becomeLatest(part); left != "" {
+		_ = d.table.cfg.Store.Delete(left) // if it is in use, it is evicted in its turn
+	}
+}
+
+// becomeLatest opens the download, and returns the name of an incomplete read that it replaces.
+func (d *Download) becomeLatest(part bool) (left digest.Digest) {
 	d.table.mu.Lock()
 	defer d.table.mu.Unlock()
 	d.open = true
-	if p := &d.record.latest; p.read != d.Read || !part {
-		*p = progress{read: d.Read, again: d.Again, inRanges: part}
+	p := &d.record.latest
+	if p.read != d.Read && p.name != d.record.Name {
+		left = p.name
 	}
+	if p.read != d.Read || !part {
+		*p = progress{read: d.Read, name: d.Name, again: d.Again, inRanges: part}
+	}
+	return left
 }
 
 // Close notes that the response has ended. got is what it has delivered, if it was complete.

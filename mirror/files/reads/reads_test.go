@@ -283,6 +283,24 @@ func TestFileWithoutAReadIDCountsAsReadOnce(t *testing.T) {
 	}
 }
 
+func TestNewReadDeletesThePiecesOfOneThatWasLeft(t *testing.T) {
+	m := newMesh(t, 1)
+	s := m.nodes[0].cfg.Store
+	left := m.begin(0, Wish{})
+	p, err := s.Begin(left.Name, 2, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(p.WritePiece(0, []byte{1}, sha256.Sum256([]byte{1}), nil), p.Close()); err != nil || len(s.List()) != 1 {
+		t.Fatal(s.List(), err)
+	}
+	left.Close(byterange.Run{})
+	m.begin(0, Wish{})
+	if blobs := s.List(); len(blobs) > 0 {
+		t.Errorf("the store has %v", blobs)
+	}
+}
+
 func TestConfirmedReadRefusesOtherBytes(t *testing.T) {
 	m := newMesh(t, 2)
 	m.get(0)
