@@ -21,6 +21,15 @@ contents:
   - src: ${FILES}/meshd.timer
     dst: /usr/lib/systemd/system/meshd.timer
     expand: true
+  - src: ${FILES}/meshd-certificates.service
+    dst: /usr/lib/systemd/system/meshd-certificates.service
+    expand: true
+  - src: ${FILES}/meshd-certificates.timer
+    dst: /usr/lib/systemd/system/meshd-certificates.timer
+    expand: true
+  - src: ../meshd-certificates.timer # so that it also runs where meshd is disabled
+    dst: /usr/lib/systemd/system/timers.target.wants/meshd-certificates.timer
+    type: symlink
   - src: ${FILES}/meshd.1
     dst: /usr/share/man/man1/meshd.1
     expand: true

@@ -148,7 +148,7 @@ func TestRoutesCommandPrintsNoLogin(t *testing.T) {
 	})
 }
 
-// A hosts.toml would have to name the CA, so the plain setup writes none beside it.
+// containerd fails all pulls if a hosts.toml names a missing file.
 func TestPullsGoOnAfterACertificateIsRenamed(t *testing.T) {
 	onHost(t, harness.Current, func(h *host) {
 		const dir = "/etc/containerd/certs.d/docker.io/"

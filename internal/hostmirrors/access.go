@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -13,6 +14,17 @@ import (
 
 // proxyCA is the file in certs.d/HOST with which clients trust meshd's own proxy.
 const proxyCA = "meshd.crt"
+
+// No runtime reads a file with this suffix unless a hosts.toml names it.
+const copyPrefix, copySuffix = "meshd-", ".copy"
+
+// CopyName returns the name of the copy that setup makes of a certificate or a key.
+func CopyName(original string) string { return copyPrefix + original + copySuffix }
+
+// IsCopy reports whether a file's name is one that CopyName returns.
+func IsCopy(name string) bool {
+	return strings.HasPrefix(name, copyPrefix) && strings.HasSuffix(name, copySuffix)
+}
 
 // Access says how the runtimes of this host connect to a registry itself. It leaves out their
 // client certificates: with these, the node would give protected images to every client.
@@ -93,7 +105,13 @@ func (a *Access) addEntry(dir, registry, key string, t hostTable) {
 		a.Unchecked = a.Unchecked || t.SkipVerify
 		a.HTTP = a.HTTP || u.Scheme == "http"
 	}
-	a.CAs = append(a.CAs, filesIn(dir, t.CA)...)
+	for _, file := range filesIn(dir, t.CA) {
+		if IsCopy(filepath.Base(file)) {
+			a.addFolder(dir) // a copy may be outdated
+		} else {
+			a.CAs = append(a.CAs, file)
+		}
+	}
 }
 
 // filesIn returns the files that a value of the hosts.toml in dir names.

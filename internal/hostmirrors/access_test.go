@@ -28,6 +28,13 @@ func TestAccess(t *testing.T) {
 			files{docker + hostsFile: "ca = ['a', 'gone']\nclient = [['a', 'b'], 'b']", docker + "a": "", docker + "b": ""},
 			Access{CAs: []string{docker + "a"}},
 		},
+		"the originals of setup's copies": {
+			files{
+				"docker/certs.d/_default/hosts.toml": "ca = ['meshd-old.crt.copy']", "docker/certs.d/_default/meshd-old.crt.copy": "",
+				"docker/certs.d/_default/new.crt": "",
+			},
+			Access{CAs: []string{"docker/certs.d/_default/new.crt"}},
+		},
 		"own server":                   {files{containerd + hostsFile: "server = 'http://r.test:5000'"}, Access{HTTP: true}},
 		"own host":                     {files{docker + hostsFile: "[host.'r.test:5000']\nskip_verify = true"}, Access{Unchecked: true}},
 		"host for pushes":              {files{docker + hostsFile: "[host.'http://r.test:5000']\ncapabilities = ['push']"}, Access{}},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
@@ -164,12 +165,18 @@ func reloadsOf(edits []edit) (commands []string) {
 	return commands
 }
 
+// edits returns the edits of some parts, and of the copies of certificates that they need.
 func (c *common) edits(parts []part) ([]edit, error) {
 	var edits []edit
 	var errs []error
 	for _, p := range parts {
 		e, err := p.edit(c.Undo)
-		edits, errs = append(edits, e), append(errs, err)
+		errs = append(errs, err)
+		if err == nil && filepath.Base(p.path) == hostsFile {
+			edits = append(edits, withCopies(e)...)
+		} else {
+			edits = append(edits, e)
+		}
 	}
 	return edits, errors.Join(errs...)
 }

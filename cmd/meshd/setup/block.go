@@ -81,6 +81,17 @@ func cutLines(lines [][]byte, begin, end int) []byte {
 	return append(rest, bytes.Join(lines[end+1:], nil)...)
 }
 
+// changeBlock returns a file in which change has replaced the block, from its first mark up to its
+// last one.
+func changeBlock(data []byte, change func(written []byte) []byte) []byte {
+	before, rest, _ := bytes.Cut(data, []byte(blockBegin))
+	written, after, found := bytes.Cut(rest, []byte(blockEnd))
+	if !found {
+		return data
+	}
+	return slices.Concat(before, change(append([]byte(blockBegin), written...)), []byte(blockEnd), after)
+}
+
 // removeBlock removes the block from a file. It returns nil, which means that the file can be
 // deleted, if only white space is left.
 func removeBlock(data []byte) ([]byte, error) {

@@ -108,7 +108,7 @@ func (c *caInstall) Run(ctx context.Context, std cli.Streams) error {
 		if _, err := c.putFile(std, filepath.Join(dir, caName), data); err != nil {
 			return err
 		}
-		if err := updateCertificateLines(dir); err != nil {
+		if _, err := new(common).updateCertificates(std, hostsFilesIn(dir)); err != nil {
 			return err
 		}
 	}

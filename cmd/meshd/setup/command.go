@@ -14,13 +14,14 @@ import (
 
 // Command is `meshd setup`.
 type Command struct {
-	Docker     dockerCommand     `cmd:"" help:"Make docker pull through meshd (daemon.json, hosts.toml)."`
-	Containerd containerdCommand `cmd:"" help:"Make containerd, nerdctl and Kubernetes pull through meshd (hosts.toml, config.toml)."`
-	Podman     podmanCommand     `cmd:"" help:"Make podman, buildah and skopeo pull through meshd (registries.conf.d)."`
-	Crio       crioCommand       `cmd:"" help:"Make CRI-O pull through meshd (registries.conf.d)."`
-	Registry   registryCommand   `cmd:"" help:"Allow a registry on this host's node: for preheats and pins, and to check its tags for other hosts, which they need in an outage."`
-	Move       moveCommand       `cmd:"" help:"Move all that setup has written, and podman's logins, from port 65001 to the privileged port 16. The package does that in an upgrade."`
-	Routes     routesCommand     `cmd:"" hidden:"" help:"Print the routes of this user's clients for the process that runs under sudo."`
+	Docker       dockerCommand       `cmd:"" help:"Make docker pull through meshd (daemon.json, hosts.toml)."`
+	Containerd   containerdCommand   `cmd:"" help:"Make containerd, nerdctl and Kubernetes pull through meshd (hosts.toml, config.toml)."`
+	Podman       podmanCommand       `cmd:"" help:"Make podman, buildah and skopeo pull through meshd (registries.conf.d)."`
+	Crio         crioCommand         `cmd:"" help:"Make CRI-O pull through meshd (registries.conf.d)."`
+	Registry     registryCommand     `cmd:"" help:"Allow a registry on this host's node: for preheats and pins, and to check its tags for other hosts, which they need in an outage."`
+	Move         moveCommand         `cmd:"" help:"Move all that setup has written, and podman's logins, from port 65001 to the privileged port 16. The package does that in an upgrade."`
+	Certificates certificatesCommand `cmd:"" help:"Update setup's copies of the certificates in certs.d, after you have changed one. The service's timer does that each minute."`
+	Routes       routesCommand       `cmd:"" hidden:"" help:"Print the routes of this user's clients for the process that runs under sudo."`
 }
 
 // common has the flags that all subcommands of `meshd setup` share, whichever client they set up.

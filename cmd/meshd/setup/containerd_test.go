@@ -334,7 +334,7 @@ func TestPodFollowsARenamedCertificate(t *testing.T) {
 		time.Sleep(keepInterval)
 		synctest.Wait()
 		got, err := os.ReadFile(filepath.Join(dir, hostsFile))
-		if !strings.Contains(string(got), `ca = ["new.crt"]`) || !strings.Contains(string(got), podAddr) {
+		if !strings.Contains(string(got), `ca = ["meshd-new.crt.copy"]`) || !strings.Contains(string(got), podAddr) {
 			t.Errorf("after the renaming: %v\n%s", err, got)
 		}
 		stop()

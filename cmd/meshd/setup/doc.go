@@ -37,7 +37,8 @@
 //	folders.go          which folder of certs.d applies to a registry
 //	hosts.go            _default/hosts.toml
 //	registryhosts.go    the hosts.toml of one registry, and the login in it
-//	certificates.go     the certificates that a hosts.toml has to name
+//	certificates.go     the certificates that a hosts.toml has to name; meshd setup certificates
+//	copies.go           the copies of them, which outlast a renamed or removed certificate
 //	tokenhost.go        the table with which builds still reach the registry's token server
 //	nerdctl.go          the links with which nerdctl still finds a registry's folder
 //	containerd.go       config_path in containerd's config.toml

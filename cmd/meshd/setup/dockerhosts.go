@@ -97,7 +97,7 @@ func (d dockerSetup) usersOwnDefault() bool {
 // that dockerd's own mirrors have meshd.
 func (d dockerSetup) wantsHosts(r registryHosts, listed bool) bool {
 	if r.registry != oci.DockerHub {
-		return r.isWanted(d.host)
+		return r.isWanted(d.host) || r.hasOnlyCAs(d.host) && !d.settings.isInsecure(r.registry)
 	}
 	if r.login != "" || isUsersFolder(r.dir) && r.isWanted(d.host) {
 		return true

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -89,14 +90,14 @@ func sortedSet(lists ...[]string) []string {
 }
 
 // isUsersFolder reports whether a folder exists and is not only setup's own work: it is empty, or a
-// file in it, other than the node's CA, has more than setup's block.
+// file in it, other than the node's CA and setup's copies, has more than setup's block.
 func isUsersFolder(dir string) bool {
 	files, err := os.ReadDir(dir)
 	if err != nil {
 		return exists(dir)
 	}
 	return len(files) == 0 || slices.ContainsFunc(files, func(f os.DirEntry) bool {
-		if f.Name() == caName {
+		if f.Name() == caName || hostmirrors.IsCopy(f.Name()) {
 			return false
 		}
 		data, err := readTOML(filepath.Join(dir, f.Name()))

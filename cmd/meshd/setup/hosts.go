@@ -36,14 +36,7 @@ func hostsParts(h host, dirs []string) []part {
 		}
 	}
 	parts = append(parts, registryParts(h, h.paths(dirs))...)
-	for _, link := range h.nerdctlLinks(h.path(dir), parts) {
-		if link.unwanted {
-			parts = slices.Insert(parts, 0, link) // a folder may take its place
-		} else {
-			parts = append(parts, link)
-		}
-	}
-	return parts
+	return append(parts, h.nerdctlLinks(h.path(dir), parts)...)
 }
 
 // registryParts returns the parts for the registries with a folder of their own in one of dirs.
@@ -58,7 +51,7 @@ func registryParts(h host, dirs []string) (parts []part) {
 		if isOnlyLink || h.inPod && r.isOperators() {
 			continue
 		}
-		parts = append(parts, r.parts(h, r.isWanted(h) || h.inPod && r.hasOnlyCAs(h))...)
+		parts = append(parts, r.parts(h, r.isWanted(h) || r.hasOnlyCAs(h))...)
 	}
 	return parts
 }
@@ -70,9 +63,6 @@ func hostsPart(h host, path string) part {
 	text, _ = cutBlock(text)
 	if doc, _ := decodeTOML(path, text); !h.isInHosts(doc) { // else the user has chosen
 		at = h.positionIn(listInHosts(path, text))
-	}
-	if dir := filepath.Dir(path); !exists(path) && len(certificateLines(dir)) > 0 {
-		at.note = dependsOnNames("all registries", dir)
 	}
 	return part{
 		path: path,

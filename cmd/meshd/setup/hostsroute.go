@@ -69,9 +69,9 @@ func (u hostsInUse) follow(h host, r Route, plain, named string) Route {
 		r.outdated = true
 		return r.faulty("the node reads a copy of "+u.file+" from before its last change", plain)
 	}
-	if h.files == nil && !bytes.Equal(withCurrentCertificates(u.dir, u.text), u.text) {
+	if h.files == nil && hasOldCertificates(u.dir, u.text) {
 		r.outdated = true
-		return r.faulty("the certificates in "+u.dir+" have changed since setup, so pulls and pushes may fail", plain)
+		return r.faulty("the certificates in "+u.dir+" have changed since setup, and its hosts.toml still has the old ones", plain)
 	}
 	return r
 }

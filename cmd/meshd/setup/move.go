@@ -3,6 +3,7 @@ package setup
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,8 +17,9 @@ import (
 	"github.com/meshd-project/meshd/node/doctor"
 )
 
-// moveCommand is `meshd setup move`. It changes only the port, and only in what setup has written.
-// So it needs none of the flags of earlier setups, and sets up no further client.
+// moveCommand is `meshd setup move`. It changes only the port and the names of certificates, and only
+// in what setup has written. So it needs none of the flags of earlier setups, and sets up no further
+// client.
 type moveCommand struct {
 	MirrorAddr string `placeholder:"HOST:PORT" help:"Address to move to: 127.0.0.1:16 or 127.0.0.1:65001 (default: the first, unless the running node lacks that port)."`
 	CertsDir   string `placeholder:"DIR" help:"A further directory that you have given to setup as --certs-dir."`
@@ -55,8 +57,9 @@ func (m *moveCommand) Run(ctx context.Context, std cli.Streams) error {
 			return err
 		}
 	}
-	c.printNextStep(std, edits, nil)
-	return unreadable
+	updated, err := c.updateCertificates(std, h.hostsFiles(m.CertsDir))
+	c.printNextStep(std, append(edits, updated...), nil)
+	return errors.Join(unreadable, err)
 }
 
 func isForPodman(e edit) bool {
@@ -91,16 +94,10 @@ func (h host) moveParts(certsDir string) (parts []part) {
 			parts = append(parts, part{path: path, reload: reload, add: h.moveBlock})
 		}
 	}
-	var dirs []string
-	if certsDir != "" {
-		dirs = append(dirs, h.path(certsDir))
-	}
 	for _, install := range dockerInstalls(h, os.Geteuid()) {
-		dirs = append(dirs, install.certs)
 		parts = append(parts, h.moveDaemonParts(install)...)
 	}
 	if !h.isRootless() {
-		dirs = append(dirs, h.containerdDirs()...)
 		reload := ""
 		if exists(h.path(crioSocket)) {
 			reload = "systemctl reload crio"
@@ -112,14 +109,39 @@ func (h host) moveParts(certsDir string) (parts []part) {
 	}
 	addBlock(h.forUser().ownRegistriesFile(registriesOwn), "")
 	addBlock(h.forUser().ownRegistriesFile(registriesOverride), "")
-	for _, dir := range dirs {
-		folders, _ := os.ReadDir(dir) // most hosts lack some
-		for _, folder := range folders {
-			addBlock(filepath.Join(dir, folder.Name(), hostmirrors.PublicCopy), "")
-			addBlock(filepath.Join(dir, folder.Name(), hostsFile), "")
-		}
+	for _, file := range h.hostsFiles(certsDir) {
+		addBlock(file, "")
 	}
 	return parts
+}
+
+// hostsFiles returns each hosts.toml that has setup's block, and its copy without the login.
+// certsDir is a further directory like certs.d, or "".
+func (h host) hostsFiles(certsDir string) (files []string) {
+	var dirs []string
+	if certsDir != "" {
+		dirs = append(dirs, h.path(certsDir))
+	}
+	for _, install := range dockerInstalls(h, os.Geteuid()) {
+		dirs = append(dirs, install.certs)
+	}
+	if !h.isRootless() {
+		dirs = append(dirs, h.containerdDirs()...)
+	}
+	for _, certs := range dirs {
+		folders, _ := os.ReadDir(certs) // most hosts lack some
+		for _, folder := range folders {
+			isListed := func(file string) bool { return hasPath(files, file) }
+			files = append(files, slices.DeleteFunc(hostsFilesIn(filepath.Join(certs, folder.Name())), isListed)...)
+		}
+	}
+	return files
+}
+
+// hostsFilesIn is like hostsFiles for the folder of one registry.
+func hostsFilesIn(dir string) []string {
+	files := []string{filepath.Join(dir, hostsFile), filepath.Join(dir, hostmirrors.PublicCopy)}
+	return slices.DeleteFunc(files, func(file string) bool { return !hasBlock(file) })
 }
 
 // containerdDirs returns the directories in which containerd may have a hosts.toml.
@@ -183,12 +205,7 @@ func (h host) moveMirror(path string, text []byte) ([]byte, error) {
 
 // moveBlock changes the node's port in setup's block.
 func (h host) moveBlock(text []byte) ([]byte, error) {
-	before, rest, _ := bytes.Cut(text, []byte(blockBegin))
-	written, after, found := bytes.Cut(rest, []byte(blockEnd))
-	if !found {
-		return text, nil
-	}
-	return slices.Concat(before, []byte(blockBegin), withPort(written, h.port()), []byte(blockEnd), after), nil
+	return changeBlock(text, func(written []byte) []byte { return withPort(written, h.port()) }), nil
 }
 
 // defaultAddress matches both default addresses, also as a rootless docker reaches them.

@@ -154,7 +154,7 @@ func TestNodeTakesOverTheCompanysProxy(t *testing.T) {
 
 func TestCAInstallCountsDespiteSetupsHostsFile(t *testing.T) {
 	h := newDockerHost(t, daemons.Docker{}, tree{harborDir + "ca.crt": "x"})
-	h.setup("--registry harbor.test")
+	h.setup("")
 	for _, want := range []int{2, 0} { // for the registry, and for the tokens of builds
 		c := caInstall{caDir: caDir{filepath.Join(h.root, "var/lib/meshd")}, Docker: []string{"harbor.test"}, Undo: want == 0, Root: h.root}
 		err := c.Run(t.Context(), cli.Streams{Out: io.Discard})

@@ -74,15 +74,11 @@ func TestNerdctlKeepsTheSettingsOfARegistry(t *testing.T) {
 						if pulls != "" && !strings.Contains(settingsIn(pulls), text) {
 							t.Errorf("containerd reads %q", settingsIn(pulls))
 						}
+						if file == "ca.crt" && clients[0] == "containerd" && !strings.Contains(got, onLoopback) {
+							t.Errorf("nerdctl does not use meshd: %q", got)
+						}
 						if said := each(); strings.Count(said, "nothing to change") != len(clients) {
 							t.Errorf("the second setup said:\n%s", said)
-						}
-						if file == "ca.crt" && clients[0] == "containerd" {
-							mustSetUp(t, h.root, "containerd --registry "+registryOfFolder(folder))
-							got := settingsIn(nerdctlReads(h.root, registryOfFolder(folder)))
-							if !strings.Contains(got, onLoopback) || !strings.Contains(got, text) {
-								t.Errorf("after --registry, nerdctl reads %q", got)
-							}
 						}
 						if each("--undo"); !maps.Equal(before, h.files()) {
 							t.Errorf("after undo: %q", h.files())

@@ -108,6 +108,7 @@ type edit struct {
 	backup     bool    // write a backup of the old content
 	ownFolder  bool    // see part
 	link       bool    // see part
+	isCopy     bool    // the file is a copy of a certificate, see copyEdits
 	dropBackup bool    // delete the backup
 	reload     string  // see part
 	note       string  // what the user should know, "" for nothing
@@ -173,6 +174,9 @@ func (e edit) diff() []byte {
 	if e.link {
 		return e.describeLink()
 	}
+	if e.isCopy {
+		return e.describeCopy()
+	}
 	before, after := e.path, e.path
 	if e.old == nil {
 		before = "/dev/null"
@@ -215,6 +219,8 @@ func (e edit) write() error {
 		err = removeFile(e.path)
 	case e.link:
 		err = e.writeLink()
+	case e.isCopy:
+		err = e.writeCopy()
 	case e.changes(), e.access != nil && *e.access != *accessOf(e.path):
 		err = writeFile(e.path, e.new, e.access)
 	}

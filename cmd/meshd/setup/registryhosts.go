@@ -53,9 +53,6 @@ func (r registryHosts) isOperators() bool {
 // hasOnlyCAs reports whether the folder only names the registry's CAs. Then its owner has not
 // chosen a route for pulls. A folder with a client certificate does not count, and needs
 // --registry, because the node does not use that certificate.
-//
-// A hosts.toml has to name the CAs, and pulls fail if one is renamed. So only the setup of a pod,
-// which keeps the names current, adds meshd to such a folder without being asked.
 func (r registryHosts) hasOnlyCAs(h host) bool {
 	if hasUsersText(filepath.Join(certificateFolder(r.dir), hostsFile)) {
 		return false
@@ -64,7 +61,7 @@ func (r registryHosts) hasOnlyCAs(h host) bool {
 	if !nodeFindsThem || len(r.certificates) != 1 {
 		return false
 	}
-	forProxy := strings.Contains(r.certificates[0], caName+`"`)
+	forProxy := exists(filepath.Join(certificateFolder(r.dir), caName))
 	return strings.HasPrefix(r.certificates[0], "ca ") && !forProxy
 }
 
@@ -75,9 +72,6 @@ func (r registryHosts) parts(h host, wanted bool) []part {
 	at := h.positionIn(listInHosts(r.file(), slices.Concat(users, block("", r.mirrorLines(h), ""))))
 	public := filePart(filepath.Join(r.dir, hostmirrors.PublicCopy), nil)
 	hosts := part{path: r.file(), note: at.note, remove: removeBlock, unwanted: !wanted, noBackup: written}
-	if text == nil && len(r.certificates) > 0 && !h.inPod {
-		hosts.note = dependsOnNames(r.registry, certificateFolder(r.dir))
-	}
 	hosts.add = func(old []byte) ([]byte, error) { return r.add(h, old, at) }
 	if r.login == "" && !exists(public.path) {
 		if !wanted && !written {
@@ -135,7 +129,7 @@ func (r registryHosts) check(h host, users []byte, at position) error {
 	switch {
 	case at.err != nil:
 		return at.err
-	case isOwnLink(r.dir) && !r.replacesLink():
+	case isOwnLink(r.dir):
 		return refuse("its folder is only a link for nerdctl. First run: rm %[1]s && cp -aL %[2]s %[1]s", shellWord(r.dir), shellWord(target(r.dir)))
 	case r.insecure && len(users) > 0 && !allowsInsecure(list, r.registry):
 		return refuse("with a mirror in it, docker ignores insecure-registries. First add %s", strings.Join(r.insecureLines(), " and "))
@@ -148,16 +142,10 @@ func (r registryHosts) check(h host, users []byte, at position) error {
 	case slices.ContainsFunc(list, h.isMeshd):
 		return refuse("somebody has added meshd by hand. Remove that table first")
 	}
-	if other := r.sharedWith(); other != "" && !isOwnLink(r.dir) {
+	if other := r.sharedWith(); other != "" {
 		return refuse("%s is the same file, so another registry would get the login. Replace the link by a copy", other)
 	}
 	return nil
-}
-
-// replacesLink reports whether setup can turn its link to docker's folder into a real folder. It
-// can if docker's folder has only certificates, which the new hosts.toml then names.
-func (r registryHosts) replacesLink() bool {
-	return !exists(r.file()) && certificateFolder(r.dir) != r.dir
 }
 
 // sharedWith returns another registry's hosts.toml if a symbolic link makes it the same file as

@@ -11,8 +11,7 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// keepInterval is how often setup checks whether its files are still there and current. After a
-// certificate was renamed, pulls fail for this long at most.
+// keepInterval is how often setup checks whether its files are still there and current.
 const keepInterval = 2 * time.Second
 
 // keepUntilStopped sets containerd up, repairs the setup until ctx ends, and then undoes it.
