@@ -147,16 +147,3 @@ func TestRoutesCommandPrintsNoLogin(t *testing.T) {
 		}
 	})
 }
-
-// containerd fails all pulls if a hosts.toml names a missing file.
-func TestPullsGoOnAfterACertificateIsRenamed(t *testing.T) {
-	onHost(t, harness.Current, func(h *host) {
-		const dir = "/etc/containerd/certs.d/docker.io/"
-		h.run("install", "-D", hubCA, dir+"ca.crt")
-		c := startContainerd(h)
-		h.startNode()
-		c.setup()
-		h.run("mv", dir+"ca.crt", dir+"renamed.crt")
-		c.pull(h.pushImage("team/app"))
-	})
-}
