@@ -32,7 +32,7 @@ func (a *API) pinRoutes() []admin.Route {
 type Pin struct {
 	Image   string          `json:"image"`
 	Until   time.Time       `json:"until,omitzero"` // zero: until it is removed
-	Blobs   []digest.Digest `json:"blobs"`          // all blobs of the image, by their names in the store
+	Blobs   []digest.Digest `json:"blobs"`          // the digests of all blobs of the image
 	Bytes   int64           `json:"bytes"`          // of the blobs on this node
 	Missing int             `json:"missing"`        // blobs that are not complete on this node
 	// Moved means that the tag names another image by now, as far as the node has heard.
@@ -107,8 +107,10 @@ func pinError(err error) error {
 }
 
 func (a *API) pin(p store.Pin) Pin {
-	out := Pin{Image: p.Name, Until: p.Until, Blobs: p.Blobs}
+	out := Pin{Image: p.Name, Until: p.Until}
 	for _, d := range p.Blobs {
+		content, _ := store.Content(d)
+		out.Blobs = append(out.Blobs, content)
 		if info, err := a.Store.Stat(d); err == nil && info.Complete {
 			out.Bytes += info.Size
 		} else {
