@@ -91,7 +91,7 @@ func TestGossipOfStoredBlobsIsBounded(t *testing.T) {
 		for i := range maxGossiped + 1 {
 			data := []byte{byte(i)}
 			blobs = append(blobs, digest.FromBytes(data))
-			if err := a.st.Put(blobs[i], "", data); err != nil {
+			if err := a.st.Put(nameOf(blobs[i]), "", data); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Millisecond)
@@ -99,7 +99,7 @@ func TestGossipOfStoredBlobsIsBounded(t *testing.T) {
 		a.announceStored()
 		for i, d := range blobs {
 			told := false
-			_ = p.Find(t.Context(), d, func(found []peer.AddrInfo) { told = len(found) > 0 })
+			_ = p.Find(t.Context(), nameOf(d), func(found []peer.AddrInfo) { told = len(found) > 0 })
 			if g.heard(d) != (i > 0) || !told {
 				t.Errorf("blob %d: gossip %t, DHT %t", i, g.heard(d), told)
 			}

@@ -178,7 +178,7 @@ func TestInvalidMessageIsRejected(t *testing.T) {
 		defer quit()
 		nodes[1].connect(t, nodes[0])
 		time.Sleep(5 * time.Second)
-		topic := "/meshd/3/zone/a"
+		topic := zoneTopicPrefix + "a"
 		frame, err := proto.Marshal(&pb.RPC{Publish: []*pb.Message{{Data: []byte("nonsense"), Topic: &topic}}})
 		if err != nil {
 			t.Fatal(err)

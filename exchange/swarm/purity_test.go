@@ -15,7 +15,7 @@ import (
 // global source of randomness.
 var allowedImports = []string{
 	"cmp", "math", "math/bits", "math/rand/v2", "slices", "strings", "time",
-	"github.com/opencontainers/go-digest", "github.com/meshd-project/meshd/internal/meshsize",
+	"github.com/opencontainers/go-digest", "github.com/meshd-project/meshd/internal/blobid", "github.com/meshd-project/meshd/internal/meshsize",
 }
 
 func TestImports(t *testing.T) {
