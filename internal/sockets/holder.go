@@ -23,7 +23,8 @@ func HeldByMeshd(addr string) bool {
 		// enough that the socket belongs to that user.
 		files, _ := p.FileDescriptorTargets()
 		status, err := p.NewStatus()
-		isHidden := err == nil && !slices.ContainsFunc(files, func(f string) bool { return f != "" })
+		isRunning := err == nil && status.VmSize > 0 // one that has ended has no files either
+		isHidden := isRunning && !slices.ContainsFunc(files, func(f string) bool { return f != "" })
 		for _, s := range sockets {
 			if slices.Contains(files, fmt.Sprintf("socket:[%d]", s.Inode)) || isHidden && s.UID == status.UIDs[1] {
 				return true
