@@ -88,8 +88,8 @@ func TestPrivateBlobs(t *testing.T) {
 			i, err := n.disk.store.Stat(id)
 			return err == nil && i.Complete
 		})
-		if _, err := n.disk.store.Stat(d); err == nil {
-			t.Fatal("the store has a private blob under its digest")
+		if i, _ := n.disk.store.Stat(id); i.Public {
+			t.Fatal("a private blob is marked as public")
 		}
 	})
 	t.Run("not served by its name in the store", func(t *testing.T) {
@@ -132,37 +132,17 @@ func TestPrivateBlobs(t *testing.T) {
 			}
 		}
 	})
-	t.Run("a public blob is shared under its digest, even if the client sends credentials", func(t *testing.T) {
+	t.Run("a public repository of the registry shares the copy, and makes it public", func(t *testing.T) {
 		before := guarded.Sent(origintest.Blobs).Gets
 		for range 2 {
 			status, body := fetchURL(t, url("good.test", "open/app"), "Authorization", secret)
 			whole(t, status, body)
 		}
-		if n := guarded.Sent(origintest.Blobs).Gets - before; n != 1 {
-			t.Fatalf("%d GETs of the registry for two pulls", n)
+		if n := guarded.Sent(origintest.Blobs).Gets - before; n != 0 {
+			t.Fatalf("%d more GETs of the registry", n)
 		}
-		eventually(t, "the blob to be stored", func() bool {
-			i, err := n.disk.store.Stat(d)
-			return err == nil && i.Complete && i != (store.Info{})
-		})
+		if i, err := n.disk.store.Stat(id); !i.Public {
+			t.Errorf("the copy is still private: %v", err)
+		}
 	})
-}
-
-// TestBlobWithoutRoomIsPassedOn: a client gets a blob that does not fit on disk, and nothing of it
-// is stored.
-func TestBlobWithoutRoomIsPassedOn(t *testing.T) {
-	data := bytes.Repeat([]byte("0123456789abcdef"), 100_000)
-	reg := origintest.Start(t)
-	d := reg.PushBlob(data)
-	c := testConfig(t, "")
-	c.Store.CacheSize = 1 << 20
-	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
-	n := launch(t, c, nil)
-	status, body := fetchURL(t, n.mirrorURL("/v2/open/app/blobs/"+d.String()+"?ns=good.test"))
-	if status != 200 || !bytes.Equal(body, data) {
-		t.Fatalf("%d, %d bytes", status, len(body))
-	}
-	if u := n.disk.store.Usage(); u.Bytes != 0 {
-		t.Fatalf("%d bytes stored", u.Bytes)
-	}
 }

@@ -13,7 +13,7 @@ const module = "github.com/meshd-project/meshd"
 // downwards only: cmd -> node -> {mirror, seed, dht, exchange} -> exchange/{swarm, wire, store}.
 // The test fails for a package that is not listed, so that whoever adds one decides on its place.
 var allowed = map[string][]string{
-	"cmd/meshd":         {"cmd/meshd/cli", "cmd/meshd/daemons", "cmd/meshd/demo", "cmd/meshd/get", "cmd/meshd/join", "cmd/meshd/setup", "cmd/meshd/sim", "cmd/meshd/unit", "cmd/meshd/usage", "node", "node/admin", "node/admin/client", "node/api", "node/config", "node/history", "node/trust", "exchange", "exchange/store", "seed/file", "seed/origin", "seed/preheat"},
+	"cmd/meshd":         {"cmd/meshd/cli", "cmd/meshd/daemons", "cmd/meshd/demo", "cmd/meshd/get", "cmd/meshd/join", "cmd/meshd/setup", "cmd/meshd/sim", "cmd/meshd/unit", "cmd/meshd/usage", "node", "node/admin", "node/admin/client", "node/api", "node/config", "node/history", "node/page", "node/trust", "exchange", "exchange/store", "seed/file", "seed/origin", "seed/preheat"},
 	"cmd/meshd/cli":     {"node/admin/client", "node/api", "node/config", "node/doctor"},
 	"cmd/meshd/join":    {"cmd/meshd/cli", "cmd/meshd/setup", "cmd/meshd/unit", "node/admin", "node/api", "node/bootstrap", "node/config", "node/doctor", "node/p2p"},
 	"cmd/meshd/get":     {"cmd/meshd/cli", "mirror/gateway", "mirror/hub", "node", "seed/file", "seed/platform", "seed/preheat"},
@@ -58,7 +58,7 @@ var allowed = map[string][]string{
 	"node/clientmetrics":       {"mirror/hub"},
 	"node/otlp":                {"exchange/tracing"},
 	"node/outdated":            {"node/p2p", "exchange/wire"},
-	"node/page":                {},
+	"node/page":                {"node/admin"},
 	"node/trust":               {},
 	"node/admin/client":        {"node/admin"},
 	"mirror":                   {"exchange", "exchange/store", "exchange/swarm", "mirror/content", "mirror/grants", "mirror/names", "mirror/send", "seed/origin"},
@@ -132,7 +132,7 @@ var allowed = map[string][]string{
 	"e2e/histories":            {},
 	"e2e/lab":                  {},
 	"e2e/lazy":                 {},
-	"e2e/liar":                 {"dht", "dht/gossip", "e2e/member", "exchange", "exchange/swarm", "exchange/wire"},
+	"e2e/liar":                 {"dht", "dht/gossip", "e2e/member", "exchange", "exchange/store", "exchange/swarm", "exchange/wire"},
 	"e2e/member":               {},
 	"e2e/mesh":                 {},
 	"e2e/models":               {"mirror/hub/hubtest"},

@@ -94,7 +94,8 @@ func TestSlowStartPassesPullsToTheRegistry(t *testing.T) {
 		t.Errorf("pull of the complete node: %d, %d bytes", code, len(got))
 	}
 	eventually(t, "the complete node to store the blob", func() bool {
-		code, body := get(t, admin+"/v1/cache")
+		token, _ := os.ReadFile(filepath.Join(c.DataDir, "admin.token"))
+		code, body := fetchURL(t, admin+"/v1/cache", "Authorization", "Bearer "+strings.TrimSpace(string(token)))
 		var c catalog.Catalog
 		return code == http.StatusOK && json.Unmarshal(body, &c) == nil &&
 			slices.ContainsFunc(c.Blobs, func(b catalog.Blob) bool { return b.Digest == digest.FromBytes(data) && b.Complete })
