@@ -49,6 +49,10 @@ func (w demand) origin() swarm.OriginRef {
 	return wire.OriginOf(w.Ref)
 }
 
+func (w demand) want() blobWant {
+	return blobWant{origin: w.origin(), originDown: w.OriginDown, private: w.IsPrivate()}
+}
+
 // class returns the priority of the fetch. A manifest is in the foreground even if it is fetched to
 // the disk first, because a client waits for it.
 func (w demand) class() swarm.Class {

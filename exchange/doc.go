@@ -78,6 +78,7 @@
 //	todisk.go       Fetch: onto the disk, without a reader
 //	prefetch.go     Prefetch: onto the disk, for a client that is expected soon
 //	public.go       which blobs a request without credentials gets
+//	confirm.go      finds out whether a blob that came with credentials is public
 //	ranges.go       several ranges at once: whether their pieces are worth it, and fetching them together
 //	offers.go       which pieces peers have, for that decision
 //	seeds.go        what seeds do beyond public blobs: their logins, their copies, their tunnels

@@ -18,6 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/meshd-project/meshd/exchange/control"
 	"github.com/meshd-project/meshd/exchange/dataport"
@@ -55,14 +56,15 @@ type Exchange struct {
 	uploads     *uploads
 	originReads *originReads
 
-	quarantine quarantine          // peers that the core avoids
-	evidence   heldEvidence        // against peers that it does not avoid yet
-	searches   *semaphore.Weighted // searches for providers
-	prefetches prefetches          // blobs that clients are expected to open
-	newBlobs   newBlobs            // that the DHT has yet to hear of
-	mirrors    *mirrorNotes        // blobs that are read from the registry first
-	visibility *visibility
-	throttled  recent[string] // registries that have rate limited a seed
+	quarantine    quarantine          // peers that the core avoids
+	evidence      heldEvidence        // against peers that it does not avoid yet
+	searches      *semaphore.Weighted // searches for providers
+	prefetches    prefetches          // blobs that clients are expected to open
+	newBlobs      newBlobs            // that the DHT has yet to hear of
+	mirrors       *mirrorNotes        // blobs that are read from the registry first
+	confirmations singleflight.Group  // see confirmPublic
+	visibility    *visibility
+	throttled     recent[string] // registries that have rate limited a seed
 
 	// compared has the partial blobs that were compared with a verified copy, and how many bytes
 	// each had then (compare.go).
@@ -164,7 +166,7 @@ func (x *Exchange) connectParts(o Origin, n notary) {
 		inbox: x.inbox, pulls: &x.pulls, transfers: &x.transfers, storage: x.storage,
 		buffers: x.buffers, limits: cfg.Limits, counters: &x.counters,
 	}
-	x.downloads = &downloads{intake: in, self: x.self, peers: x.peers, port: x.port, quarantine: &x.quarantine}
+	x.downloads = &downloads{intake: in, self: x.self, peers: x.peers, port: x.port, quarantine: &x.quarantine, mayTake: x.mayTakePieces}
 	x.uploads = &uploads{inbox: x.inbox, storage: x.storage, pulls: &x.pulls, peers: x.peers, notary: n, traces: cfg.Traces}
 	x.originReads = &originReads{
 		intake: in, origin: o, notary: n, mirrors: x.mirrors, visibility: x.visibility, rangeLogs: x.rangeLogs,
@@ -242,6 +244,7 @@ func (x *Exchange) receive(ctx context.Context, from peer.ID, m swarm.Message) {
 	case swarm.AskSeed:
 		x.storage.introduceBlob(m.Digest)
 		x.tellThrottled(ctx, from, m)
+		x.confirmForPeer(ctx, m)
 	case swarm.Throttled:
 		x.noteThrottled(ctx, from, m)
 	case swarm.Insist:

@@ -45,6 +45,8 @@ type downloads struct {
 	peers      *control.Peers
 	port       *dataport.Port
 	quarantine *quarantine
+	// mayTake returns an error if a pull must not take pieces from peers. It may wait.
+	mayTake func(context.Context, *pull) error
 
 	speeds peerSpeeds
 }
@@ -97,6 +99,13 @@ func (ds *downloads) newDownload(p *pull, a swarm.RequestPiece) *download {
 
 // run fetches the piece, verifies and stores it, and tells the core whether that succeeded.
 func (d *download) run(ctx context.Context, cancel context.CancelCauseFunc) {
+	if err := d.mayTake(ctx, d.pull); err != nil {
+		if d.transfers.done(ctx, pieceRequest{d.To, d.Digest, d.Piece}) == nil {
+			d.pull.state.noteStoreFailure(err)
+			d.post(pullEvent{swarm.OpenFailed{Digest: d.Digest}, d.pull})
+		}
+		return
+	}
 	started := time.Now()
 	d.timeout = newDeadline(d.Timeout, func() { cancel(errTimeout) })
 	defer d.timeout.stop()

@@ -186,9 +186,9 @@ func (x *Exchange) join(w demand) (*Handle, error) {
 	}
 	h.findRepeats()
 	origin := w.origin()
+	x.visibility.noteWant(w.Digest, w.want())
 	if !origin.Zero() {
 		p.origins.add(origin, w.Kind, w.Authorization)
-		x.visibility.noteWant(blobAt{w.Digest, origin}, w.IsPrivate())
 		p.mirrors.noteClient(x.cfg.HasMirror(origin.Registry))
 	}
 	p.trace.Follow(w.waiting)

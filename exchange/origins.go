@@ -95,6 +95,13 @@ func (o *origins) use(ref swarm.OriginRef) (authorization string, local bool) {
 	return "", false
 }
 
+// isLocal reports whether a local client has named an origin.
+func (o *origins) isLocal(ref swarm.OriginRef) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.credentials[ref]) > 0
+}
+
 func (o *origins) dropCredentials() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -78,6 +78,54 @@ func TestPrivateBlobNeedsCredentials(t *testing.T) {
 	}
 }
 
+// The blob has entered the mesh with credentials. Then a node wants it without any.
+func TestPrivateCopyNeedsConfirmation(t *testing.T) {
+	for about, row := range map[string]struct {
+		public, egress, seedHasIt bool
+	}{
+		"private":                           {egress: true},
+		"private, without egress":           {},
+		"public":                            {public: true, egress: true},
+		"public, without egress":            {public: true},
+		"public, without egress, at a seed": {public: true, seedHasIt: true},
+	} {
+		t.Run(about, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				data, d := content(3<<20, 25)
+				o := newOrigin(data)
+				o.auth = "Basic xyz"
+				var nodes []*node
+				confirm := func(c *Config) {
+					c.CheckPublic = func(context.Context, swarm.OriginRef, digest.Digest) error {
+						return map[bool]error{false: errDenied}[row.public]
+					}
+					c.PublicAtPeers = func(context.Context, digest.Digest) bool {
+						_, public := nodes[0].Stat(testRepository, d)
+						return public
+					}
+				}
+				anonymous := nodeConfig{edit: confirm}
+				if row.egress {
+					anonymous.origin = o
+				}
+				nodes = simulatedMesh(t, nodeConfig{origin: o, seed: true, edit: confirm}, nodeConfig{origin: o}, anonymous)
+				private := want(d, int64(len(data)))
+				private.Authorization = o.auth
+				nodes[map[bool]int{false: 1}[row.seedHasIt]].mustPull(private, data)
+				_, err := nodes[2].pull(want(d, int64(len(data))))
+				if (err == nil) != row.public || o.sent.Load() != int64(len(data)) {
+					t.Errorf("the origin has sent %d bytes; error: %v", o.sent.Load(), err)
+				}
+				for _, n := range []*node{nodes[0], nodes[2]} {
+					if info, _ := n.st.Stat(nameOf(d)); !row.public && info.Have > 0 {
+						t.Errorf("a node without credentials has %d bytes of the private blob", info.Have)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestPiecesAreOnlyForPeersThatKnowTheName(t *testing.T) {
 	data, d := content(3<<20, 23)
 	holder, stranger := startNode(t, nodeConfig{origin: newOrigin(data)}), startNode(t, nodeConfig{})

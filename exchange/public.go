@@ -1,26 +1,24 @@
 package exchange
 
 import (
-	"context"
-	"fmt"
+	"sync"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/exchange/wire"
-	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/lrucache"
 )
 
 // The name of a blob does not say who may have it, and a public manifest may list the digest of a
 // private layer. So a request without credentials gets a blob only if the origin has given that blob
 // to such a request. The node that sees this marks its copy as public, and the mark travels with the
-// pieces. The origin is asked only about a blob that has entered the mesh with credentials.
+// pieces. The origin is asked only about a blob that has entered the mesh with credentials
+// (confirm.go).
 
-// maxPublicWants is how many wants without credentials a node remembers.
-const maxPublicWants = 1 << 14
+// maxWants is how many wants a node remembers.
+const maxWants = 1 << 14
 
 // visibility knows which blobs are public. It is safe for concurrent use.
 type visibility struct {
@@ -28,6 +26,16 @@ type visibility struct {
 	pulls *pulls
 	// publicWants has the blobs whose latest want, by a client or a peer, was not private.
 	publicWants *lru.Cache[blobAt, struct{}]
+
+	mu    sync.Mutex // held to change an entry of wants
+	wants *lru.Cache[digest.Digest, blobWant]
+}
+
+// blobWant says how clients and peers have wanted a blob from this node.
+type blobWant struct {
+	origin     swarm.OriginRef // of the latest want; zero if that was for peers only
+	originDown bool
+	private    bool // some want may have a private copy
 }
 
 // blobAt is a blob at one of its origins.
@@ -37,7 +45,10 @@ type blobAt struct {
 }
 
 func newVisibility(st *store.Store, pulls *pulls) *visibility {
-	return &visibility{store: st, pulls: pulls, publicWants: lrucache.New[blobAt, struct{}](maxPublicWants)}
+	return &visibility{
+		store: st, pulls: pulls,
+		publicWants: lrucache.New[blobAt, struct{}](maxWants), wants: lrucache.New[digest.Digest, blobWant](maxWants),
+	}
 }
 
 // markPublic notes that the origin has given a blob to a request without credentials.
@@ -56,13 +67,18 @@ func (v *visibility) isPublic(name digest.Digest) bool {
 	return info.Public
 }
 
-// noteWant notes whether a client or a peer wants a blob from an origin that needs credentials.
-func (v *visibility) noteWant(b blobAt, private bool) {
-	if private {
-		v.publicWants.Remove(b)
+// noteWant notes that a client or a peer wants a blob.
+func (v *visibility) noteWant(name digest.Digest, w blobWant) {
+	if w.private {
+		v.publicWants.Remove(blobAt{name, w.origin})
 	} else {
-		v.publicWants.Add(b, struct{}{})
+		v.publicWants.Add(blobAt{name, w.origin}, struct{}{})
 	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	before, _ := v.wants.Get(name)
+	w.private = w.private || before.private
+	v.wants.Add(name, w)
 }
 
 // needsCredentials reports whether a seed has to read a blob with credentials of its own.
@@ -99,44 +115,9 @@ func (v *visibility) noteFlag(msg swarm.Message) {
 	case swarm.Arriving:
 		name, public = m.Digest, m.Public
 	case swarm.AskSeed:
-		v.noteWant(blobAt{m.Digest, m.Origin}, m.Private)
+		v.noteWant(m.Digest, blobWant{origin: m.Origin, private: m.Private})
 	}
 	if public {
 		v.markPublic(name)
 	}
-}
-
-// checkPublic returns an error if a request may have only a public blob, and nobody knows that the
-// blob of a handle is one.
-func (x *Exchange) checkPublic(ctx context.Context, q fetch.Request, h *Handle) error {
-	name := h.want.Digest
-	pulledPublic := h.pull != nil && h.pull.public.Load()
-	if name == "" || q.IsPrivate() || pulledPublic || x.visibility.isPublic(name) {
-		return nil
-	}
-	if err := x.confirmPublic(ctx, q, name); err != nil {
-		return fmt.Errorf("open %s: %w", q.Digest, err)
-	}
-	x.visibility.markPublic(name)
-	return nil
-}
-
-// confirmPublic asks the origin whether it gives a blob to a request without credentials. If the origin
-// cannot tell, a peer may have seen that.
-func (x *Exchange) confirmPublic(ctx context.Context, q fetch.Request, name digest.Digest) error {
-	err := ErrNotPublic
-	hasOrigin := q.From.Has(fetch.Origin) && !q.OriginDown && x.cfg.CheckPublic != nil
-	if hasOrigin && q.Kind != fetch.Manifest {
-		err = x.cfg.CheckPublic(ctx, wire.OriginOf(q.Ref), q.Digest)
-		if err == nil {
-			return nil
-		}
-		if kind, _ := x.originReads.classify(err); dependsOnCredentials(kind) {
-			return err
-		}
-	}
-	if x.cfg.PublicAtPeers(ctx, name) {
-		return nil
-	}
-	return err
 }

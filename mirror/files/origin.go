@@ -81,8 +81,8 @@ func (f *Files) CheckPublic(ctx context.Context, o swarm.OriginRef, content dige
 		return nil
 	}
 	name, _ := store.Scoped(o.Registry, content)
-	src, known := f.sources.Peek(name)
-	if !known || src.isPrivate() {
+	src, err := f.findSource(ctx, o, name)
+	if err != nil || src.isPrivate() {
 		return errUnknownFile
 	}
 	body, err := src.send(ctx, 0, 1)
