@@ -118,10 +118,7 @@ func (d *Download) follow(c choice, w Wish) {
 	t, r := d.table, d.record
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if known := r.Results.with(c.Results...); !slices.Equal(known, r.Results) {
-		r.Results = known
-		t.noteChange()
-	}
+	t.learn(r, c.Results)
 	_, confirmed := r.Results.confirmed(c.Read)
 	// The exchange reads repeated bytes of an incomplete read again, which costs less than pieces.
 	repeats := !w.Range.IsEmpty() && w.Resumes == 0 && len(r.latest.got.Within(w.Range)) > 0

@@ -31,16 +31,19 @@ const (
 	watchedTimeout = 3 * time.Second // for the reports of nodes that have lately used a version
 	searchTimeout  = time.Second     // for those of all nodes, which each new file waits for
 	witnessTimeout = 8 * time.Second // for all witnesses together
+	tellTimeout    = 2 * time.Second // for passing on that two reads agree, which Close waits for
 )
 
 // question is the message that opens a stream. One of its keys is set. Choose asks a witness for a
-// choice, and Report asks any node for a report.
+// choice, Agreed tells a witness that two reads agree, and Report asks any node for a report.
 type question struct {
 	Choose     hashed `json:"choose,omitempty"`
 	Ticket     ID     `json:"ticket,omitempty"`
 	HeaderOnly bool   `json:"header_only,omitempty"`
 
-	Report hashed `json:"report,omitempty"`
+	Agreed  hashed  `json:"agreed,omitempty"`
+	Report  hashed  `json:"report,omitempty"`
+	Results results `json:"results,omitempty"` // for the receiver of Agreed or Report to note
 }
 
 var errQuestion = errors.New("invalid question about the reads of a file")
@@ -58,8 +61,11 @@ func (t *Table) serve(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 	switch {
 	case len(q.Choose) == 2*sha256.Size:
 		return json.NewEncoder(s).Encode(t.choose(ctx, from, q))
+	case len(q.Agreed) == 2*sha256.Size:
+		t.spread(ctx, q)
+		return json.NewEncoder(s).Encode(struct{}{})
 	case len(q.Report) == 2*sha256.Size:
-		return json.NewEncoder(s).Encode(t.report(q.Report))
+		return json.NewEncoder(s).Encode(t.report(q))
 	}
 	return errQuestion
 }
@@ -77,17 +83,9 @@ func (t *Table) ask(ctx context.Context, to peer.ID, q question, answer any) err
 // askWitness returns the choice of the first witness that responds. If none does, this node chooses.
 func (t *Table) askWitness(ctx context.Context, q question) choice {
 	_ = t.cfg.Settled(ctx) // without peers, this node chooses
-	self := t.cfg.Host.ID()
-	witnesses := t.cfg.KnownToAll()
-	if len(witnesses) == 0 {
-		witnesses = append(t.cfg.Members(), self)
-	}
 	bounded, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
-	for _, id := range topRanked(q.Choose, witnesses, Witnesses) {
-		if id == self {
-			break
-		}
+	for _, id := range t.witnessesBeforeSelf(q.Choose) {
 		var c choice
 		err := t.ask(bounded, id, q, &c)
 		if err == nil && c.Read != 0 {
@@ -95,7 +93,34 @@ func (t *Table) askWitness(ctx context.Context, q question) choice {
 		}
 		log.Debugw("a witness has not chosen a read of a file", "peer", id, "err", err)
 	}
-	return t.choose(ctx, self, q)
+	return t.choose(ctx, t.cfg.Host.ID(), q)
+}
+
+// tellWitness tells the first witness that responds that two reads agree. If none does, this node
+// spreads the results.
+func (t *Table) tellWitness(q question) {
+	ctx, cancel := context.WithTimeout(context.Background(), tellTimeout)
+	defer cancel()
+	for _, id := range t.witnessesBeforeSelf(q.Agreed) {
+		if t.ask(ctx, id, q, new(struct{})) == nil {
+			return
+		}
+	}
+	t.spread(ctx, q)
+}
+
+// witnessesBeforeSelf returns the nodes to try in turn, before this node acts as a version's witness.
+func (t *Table) witnessesBeforeSelf(key hashed) []peer.ID {
+	self := t.cfg.Host.ID()
+	witnesses := t.cfg.KnownToAll()
+	if len(witnesses) == 0 {
+		witnesses = append(t.cfg.Members(), self)
+	}
+	witnesses = topRanked(key, witnesses, Witnesses)
+	if i := slices.Index(witnesses, self); i >= 0 {
+		return witnesses[:i]
+	}
+	return witnesses
 }
 
 // topRanked returns the n nodes with the highest rendezvous hash for a version.
@@ -127,7 +152,7 @@ type nodeReport struct {
 }
 
 // poll returns the reports of some nodes about a version.
-func (t *Table) poll(ctx context.Context, key hashed, nodes []peer.ID, timeout time.Duration) []nodeReport {
+func (t *Table) poll(ctx context.Context, q question, nodes []peer.ID, timeout time.Duration) []nodeReport {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	reports := make([]nodeReport, len(nodes))
@@ -136,8 +161,8 @@ func (t *Table) poll(ctx context.Context, key hashed, nodes []peer.ID, timeout t
 		asks.Go(func() {
 			var r report
 			if id == t.cfg.Host.ID() {
-				r = t.report(key)
-			} else if err := t.ask(ctx, id, question{Report: key}, &r); err != nil {
+				r = t.report(q)
+			} else if err := t.ask(ctx, id, q, &r); err != nil {
 				reports[i] = nodeReport{from: id, silent: true}
 				return
 			}

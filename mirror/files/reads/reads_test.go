@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -157,6 +158,27 @@ func TestRolloutCostsOneCopyAndAllLaterHostsOneMore(t *testing.T) {
 			m.finish(d)
 		}
 		m.wantCopies(copies)
+	}
+}
+
+// The witness is in turn the host that stays, the second reader, and a later host.
+func TestHostsThatComeAndGoCostOneCopyTogether(t *testing.T) {
+	const hosts = 4
+	for first := range hosts {
+		m := newMesh(t, hosts)
+		var ids []peer.ID
+		for _, n := range m.nodes {
+			ids = append(ids, n.cfg.Host.ID())
+		}
+		ranked := topRanked(keyOf(version), ids, hosts)
+		node := func(turn int) int { return slices.Index(ids, ranked[(first+turn)%hosts]) }
+		m.get(node(0))
+		for turn := 1; turn < hosts; turn++ {
+			m.get(node(turn))
+			m.nodes[node(turn)].Close()
+			m.restart(node(0))
+		}
+		m.wantCopies(2)
 	}
 }
 
@@ -338,6 +360,7 @@ func FuzzQuestion(f *testing.F) {
 	m.get(0)
 	f.Add([]byte(`{"choose":"` + keyOf(version) + `","ticket":5}`))
 	f.Add([]byte(`{"report":"` + keyOf(version) + `"}`))
+	f.Add([]byte(`{"agreed":"` + keyOf(version) + `","results":[{"read":5,"content":"` + keyOf(version) + `"}]}`))
 	f.Add([]byte(`{"choose":"x","report":"y"}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var out bytes.Buffer

@@ -51,7 +51,8 @@ type Table struct {
 	saveSoon *time.Timer // nil unless File is out of date
 	closed   bool
 
-	saving sync.Mutex // held while File is written
+	saving  sync.Mutex     // held while File is written
+	telling sync.WaitGroup // the calls of tellWitness
 }
 
 // blob says which read a blob has.
@@ -90,6 +91,7 @@ func (t *Table) Close() {
 	t.mu.Lock()
 	t.closed = true
 	t.mu.Unlock()
+	t.telling.Wait()
 	t.save()
 }
 
@@ -131,7 +133,8 @@ func (t *Table) Seal(name digest.Digest, root store.Hash) error {
 	got := resultOf(b.version, b.read, root)
 	t.mu.Lock()
 	r := t.record(keyOf(b.version))
-	if want, ok := r.Results.confirmed(b.read); ok && want != got.Content {
+	want, wasConfirmed := r.Results.confirmed(b.read)
+	if wasConfirmed && want != got.Content {
 		t.mu.Unlock()
 		return ErrOtherContent
 	}
@@ -140,6 +143,10 @@ func (t *Table) Seal(name digest.Digest, root store.Hash) error {
 	}
 	earlier := r.Name
 	t.noteStored(r, name, got)
+	if !wasConfirmed && r.Results.confirms(got) && !t.closed {
+		q := question{Agreed: r.Key, Results: r.Results}
+		t.telling.Go(func() { t.tellWitness(q) })
+	}
 	t.mu.Unlock()
 	if earlier != "" && earlier != name {
 		_ = t.cfg.Store.Delete(earlier) // if it is in use, it is evicted in its turn
@@ -153,6 +160,14 @@ func (t *Table) noteStored(r *record, name digest.Digest, got result) {
 	r.Stored = got
 	r.Results = r.Results.with(got)
 	t.noteChange()
+}
+
+// learn notes results that another node has sent. The caller holds t.mu.
+func (t *Table) learn(r *record, more results) {
+	if known := r.Results.with(more...); !slices.Equal(known, r.Results) {
+		r.Results = known
+		t.noteChange()
+	}
 }
 
 // findUnnumbered counts a blob that has the name of its version as one read.
@@ -180,14 +195,15 @@ type report struct {
 // maxReported limits the downloads in a report.
 const maxReported = 64
 
-// report returns this node's report about a version.
-func (t *Table) report(key hashed) report {
+// report notes the results in a witness's question, and returns this node's report about the version.
+func (t *Table) report(q question) report {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r, ok := t.versions.Peek(key)
+	r, ok := t.versions.Peek(q.Report)
 	if !ok {
 		return report{}
 	}
+	t.learn(r, q.Results)
 	r.dropEndedDownloads()
 	out := report{Results: r.Results, Stored: t.stored(r)}
 	for _, d := range r.downloads[max(len(r.downloads)-maxReported, 0):] {

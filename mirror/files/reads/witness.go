@@ -35,23 +35,30 @@ type watch struct {
 	again   bool // there was a read before current
 	tickets []ID // of the latest downloads that have joined current
 	joins   int  // counts those downloads
+
+	spread results // that it has passed on
+}
+
+// watch returns what this node remembers as the witness of a version, which may be nothing yet.
+func (t *Table) watch(key hashed) *watch {
+	t.watches.ContainsOrAdd(key, new(watch))
+	if w, ok := t.watches.Get(key); ok {
+		return w
+	}
+	return new(watch)
 }
 
 // choose answers a node's question for a read.
 func (t *Table) choose(ctx context.Context, from peer.ID, q question) choice {
-	t.watches.ContainsOrAdd(q.Choose, new(watch))
-	w, ok := t.watches.Get(q.Choose)
-	if !ok {
-		w = new(watch)
-	}
+	w := t.watch(q.Choose)
 	for {
 		nodes, joins := w.noteAsker(from)
-		if c, ok := w.find(q, joins, t.poll(ctx, q.Choose, nodes, watchedTimeout)); ok {
+		if c, ok := w.find(q, joins, t.poll(ctx, question{Report: q.Choose}, nodes, watchedTimeout)); ok {
 			return c
 		}
 		if w.searching.TryLock() {
 			defer w.searching.Unlock()
-			reports := t.poll(ctx, q.Choose, t.nodesToSearch(q.Choose, nodes), searchTimeout)
+			reports := t.poll(ctx, question{Report: q.Choose}, t.nodesToSearch(q.Choose, nodes), searchTimeout)
 			if c, ok := w.find(q, joins, reports); ok {
 				return c
 			}
@@ -59,6 +66,25 @@ func (t *Table) choose(ctx context.Context, from peer.ID, q question) choice {
 		}
 		w.awaitSearch()
 	}
+}
+
+// spread passes the results of reads that agree on to the nodes that may have one of them. So those
+// nodes can serve it after the second reader and the witness have left.
+func (t *Table) spread(ctx context.Context, q question) {
+	if watched, isNew := t.watch(q.Agreed).noteAgreement(q.Results); isNew {
+		t.poll(ctx, question{Report: q.Agreed, Results: q.Results}, t.nodesToSearch(q.Agreed, watched), searchTimeout)
+	}
+}
+
+// noteAgreement returns the watched nodes, and whether some of the results have not been passed on
+// yet. All hosts of a rollout tell the same.
+func (w *watch) noteAgreement(agreed results) (watched []peer.ID, isNew bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.results = w.results.with(agreed...)
+	before := w.spread
+	w.spread = before.with(agreed...)
+	return slices.Clone(w.nodes), !slices.Equal(before, w.spread)
 }
 
 // awaitSearch waits for the search for another download, which tells whom to ask.
