@@ -17,6 +17,10 @@ import (
 const (
 	maxRangeLogs = 1024 // blobs that have a rangeLog
 	maxRuns      = 1024 // of each set in a rangeLog
+
+	// probeSize is how many bytes at the start of a blob clients request for the sake of the headers.
+	// hf_transfer requests one, and the stargz snapshotter two.
+	probeSize = 2
 )
 
 // rangeLogs has the rangeLog of each blob of which local clients have requested a part.
@@ -135,7 +139,10 @@ func (h *Handle) findRepeats() {
 	}
 	for _, s := range h.want.Ranges {
 		for _, run := range h.log.unconfirmed(byterange.Run{Off: s.Off, End: s.Off + s.Len}) {
-			h.repeats.Add(run)
+			// A client discards the bytes of its probe, so only another probe can be a retry of it.
+			if run.End > probeSize || s.Off+s.Len <= probeSize {
+				h.repeats.Add(run)
+			}
 		}
 	}
 }

@@ -117,6 +117,31 @@ func TestRepeatedRangeCostsItsBytesOnce(t *testing.T) {
 	}
 }
 
+func TestOnlyAnotherProbeRepeatsAProbe(t *testing.T) {
+	data, d := content(2<<20, 115)
+	for name, row := range map[string]struct {
+		lengths []int64
+		again   int64
+	}{
+		"a probe and the first range": {[]int64{2, 100}, 0},
+		"a retry of that range":       {[]int64{2, 100, 100}, 100},
+		"a retry of the probe":        {[]int64{2, 2}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOrigin(data)
+				n := simulatedMesh(t, nodeConfig{origin: o})[0]
+				for _, length := range row.lengths {
+					n.pullPart(t, data, d, 0, length, true)
+				}
+				if again := o.sent.Load() - swarm.MinPieceSize; again != row.again {
+					t.Errorf("the origin sent %d bytes again, want %d", again, row.again)
+				}
+			})
+		})
+	}
+}
+
 func TestRepeatedRangeInAnOutage(t *testing.T) {
 	data, d := content(2<<20, 112)
 	for name, fail := range map[string]func(*fakeOrigin){
