@@ -41,7 +41,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 	u.pullOn("a new host and an old seed", all...)
 	u.seed.waitUntilSees(u.walled1st.host, "gone", isDisconnected)
 	u.walled1st.waitUntilSays("doctor", "speak another protocol: seed (")
-	u.walled1st.waitUntilSays("fleet", "seed one", "speaks another protocol")
+	u.walled1st.waitUntilSays("fleet", "seed (", "speaks another protocol") // its zone is known only if it was saved before the crash
 	u.restart(u.seed)
 	u.pullOn("a restart of the old seed", u.walled1st)
 
