@@ -16,6 +16,7 @@ import (
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/files"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -77,12 +78,15 @@ func (o *Origin) HeadBlob(ctx context.Context, ref swarm.OriginRef, authorizatio
 	return err
 }
 
-// CheckPublic is exchange.Config.CheckPublic.
-func (o *Origin) CheckPublic(ctx context.Context, ref swarm.OriginRef, d digest.Digest) error {
-	if files.IsRegistry(ref.Registry) {
-		return o.files.CheckPublic(ctx, ref, d)
+// CheckPublic returns exchange.Config.CheckPublic. The resolver sends the request to a registry, so
+// that the response also ends an earlier refusal of that blob.
+func (o *Origin) CheckPublic(r *names.Resolver) func(context.Context, swarm.OriginRef, digest.Digest) error {
+	return func(ctx context.Context, ref swarm.OriginRef, d digest.Digest) error {
+		if files.IsRegistry(ref.Registry) {
+			return o.files.CheckPublic(ctx, ref, d)
+		}
+		return r.AskIfPublic(ctx, wire.RefOf(ref), d)
 	}
-	return o.HeadBlob(ctx, ref, "", d)
 }
 
 // Listed implements exchange.Origin.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -134,6 +136,12 @@ func (r *Resolver) askVisibility(ctx context.Context, n Name, g Grant) error {
 	if oci.IsLimit(err) && g.via != "" {
 		r.rechecks.Add(imageOf(n, g), struct{}{})
 	}
+	return err
+}
+
+// AskIfPublic returns nil if the registry gives a blob to a request without credentials.
+func (r *Resolver) AskIfPublic(ctx context.Context, ref oci.Ref, d digest.Digest) error {
+	_, err := r.askIfHeld(ctx, Caller{Ref: ref}, d)
 	return err
 }
 
