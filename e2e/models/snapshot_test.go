@@ -74,9 +74,9 @@ func TestModelLeavesHubOnce(t *testing.T) {
 			after := h.Requests()
 			t.Logf("%d files on 8 nodes: %d questions to the API, %d for files, %d requests to the storage",
 				len(files), after["api"]-before["api"], after["resolve"]-before["resolve"], after["storage"]-before["storage"])
-			// Each node asks what its client would ask. The first one may ask once more, because
-			// the others tell it what is in use, for when the hub is away.
-			if asked := after["api"] - before["api"]; asked > direct*(len(m.Nodes)+1) {
+			// Each node asks what its client would ask. The two trusted seeds may ask once more,
+			// because the others tell them what is in use, for when the hub is away.
+			if asked := after["api"] - before["api"]; asked > direct*(len(m.Nodes)+2) {
 				t.Errorf("%d questions to the API, and %d by a client without meshd", asked, direct)
 			}
 		})
