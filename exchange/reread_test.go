@@ -133,6 +133,7 @@ func TestOnlyAnotherProbeRepeatsAProbe(t *testing.T) {
 				n := simulatedMesh(t, nodeConfig{origin: o})[0]
 				for _, length := range row.lengths {
 					n.pullPart(t, data, d, 0, length, true)
+					time.Sleep(time.Second) // on the virtual clock, for the rest of the piece
 				}
 				if again := o.sent.Load() - swarm.MinPieceSize; again != row.again {
 					t.Errorf("the origin sent %d bytes again, want %d", again, row.again)
