@@ -25,6 +25,15 @@ func (x *Exchange) continuesRanges(w demand) bool {
 	return err == nil && info.FromRanges
 }
 
+// SizeFromRanges returns the size of a blob of which the disk has some ranges, or else -1.
+func (x *Exchange) SizeFromRanges(q fetch.Request) int64 {
+	info, err := x.store.Stat(storeName(q))
+	if err != nil || !info.FromRanges {
+		return -1
+	}
+	return info.Size
+}
+
 // maxRangeCounts limits the number of oversized blobs in Exchange.readInRanges.
 const maxRangeCounts = 1024
 

@@ -128,6 +128,10 @@ func (d *delivery) Open(q fetch.Request) (send.Content, error) {
 	}
 	d.followed.allowed() // only now is it known whether the repository is public
 	q.Position = d.m.positions.of(blobIn{d.rq.Ref, d.rq.digest})
+	if q.Size < 0 && d.r.Header.Get("Range") != "" {
+		// A saved grant has no size, and without one a range would wait for the whole blob.
+		q.Size = d.m.content.SizeFromRanges(q)
+	}
 	q.Ranges = wantedRanges(d.r.Header, q.Digest, q.Size)
 	if d.rq.client != hostmirrors.NoRuntime {
 		q.From |= fetch.HostMirrors // the client would ask them by itself

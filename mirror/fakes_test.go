@@ -117,6 +117,7 @@ func (f *fakeBlobs) Stat(_ oci.Ref, d digest.Digest) (int64, bool) {
 }
 
 func (*fakeBlobs) Has(fetch.Request) bool                          { return false }
+func (*fakeBlobs) SizeFromRanges(fetch.Request) int64              { return -1 }
 func (*fakeBlobs) HasRoom([]fetch.Request) bool                    { return true }
 func (*fakeBlobs) Offered(context.Context, fetch.Request) bool     { return false }
 func (*fakeBlobs) WorthPieces(context.Context, fetch.Request) bool { return true }

@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"os"
@@ -65,4 +66,26 @@ func TestRangesLeaveOtherImagesInTheCache(t *testing.T) {
 	if sent := m.Registry.Proxy.Counts().BlobBytes; sent != 10*harness.MiB+2*piece {
 		t.Errorf("the registry has sent %d bytes", sent)
 	}
+}
+
+// A saved grant for a private layer has no size. The pieces on the disk have one.
+func TestPrivateRangesOutliveARestartInAnOutage(t *testing.T) {
+	t.Parallel()
+	m, _ := harness.NewGuardedMesh(t, map[string]string{harness.User: harness.Password}, []string{"team/app"}, harness.NodeIn("east"))
+	n, b := m.Nodes[0], m.Registry.PushBlob(t, "team/app", 83, 4*harness.MiB)
+	login := base64.StdEncoding.EncodeToString([]byte(harness.User + ":" + harness.Password))
+	read := func() {
+		t.Helper()
+		path := "/v2/team/app/blobs/" + b.Hash.String() + "?ns=" + harness.GuardedHost
+		status, _, body, err := harness.RawGet(n.Mirror(), path, "Authorization: Basic "+login, "Range: bytes=3000000-3000099")
+		if err != nil || status != http.StatusPartialContent || body != string(b.Data[3_000_000:3_000_100]) {
+			t.Fatalf("%d with %d bytes, %v", status, len(body), err)
+		}
+	}
+	read()
+	testkit.Eventually(t, "the end of the fetch", func() bool { return n.Status(t).Pulls.N == 0 })
+	harness.Must(t, n.Terminate(t, time.Minute))
+	m.Guarded.Proxy.SetBehaviour(harness.Behaviour{Status: http.StatusServiceUnavailable})
+	n.Start(t)
+	read()
 }

@@ -200,6 +200,7 @@ func (p *process) Stat(ref oci.Ref, d digest.Digest) (int64, bool) {
 }
 
 func (*process) Has(fetch.Request) bool                          { return false }
+func (*process) SizeFromRanges(fetch.Request) int64              { return -1 }
 func (*process) HasRoom([]fetch.Request) bool                    { return true }
 func (*process) Offered(context.Context, fetch.Request) bool     { return false }
 func (*process) WorthPieces(context.Context, fetch.Request) bool { return true }

@@ -48,6 +48,7 @@ func (m *failingMesh) Close() error {
 
 func (m *failingMesh) Size() int64                          { return int64(len(m.data)) }
 func (*failingMesh) Has(fetch.Request) bool                 { return false }
+func (*failingMesh) SizeFromRanges(fetch.Request) int64     { return -1 }
 func (*failingMesh) HasRoom([]fetch.Request) bool           { return true }
 func (*failingMesh) MayGiveWay(func(context.Context) error) {}
 func (*failingMesh) Stored() (int64, bool)                  { return 0, false }

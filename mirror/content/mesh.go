@@ -15,6 +15,7 @@ import (
 type Mesh interface {
 	Source
 	Stat(oci.Ref, digest.Digest) (size int64, ok bool)
+	SizeFromRanges(fetch.Request) int64
 	Has(fetch.Request) bool
 	HasRoom([]fetch.Request) bool
 	Offered(context.Context, fetch.Request) bool

@@ -100,6 +100,14 @@ func (r *Reader) Stat(ref oci.Ref, d digest.Digest) (size int64, ok bool) {
 	return 0, false
 }
 
+// SizeFromRanges returns the size of a blob of which this disk has some ranges, or else -1.
+func (r *Reader) SizeFromRanges(q fetch.Request) int64 {
+	if mesh := r.joined.Load().mesh; mesh != nil {
+		return mesh.SizeFromRanges(q)
+	}
+	return -1
+}
+
 // IsQueued reports whether a late blob of a repository only waits for its turn.
 func (r *Reader) IsQueued(ctx context.Context, ref oci.Ref) bool {
 	mesh := r.joined.Load().mesh
