@@ -10,7 +10,6 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
-	logging "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
@@ -26,8 +25,6 @@ import (
 	"github.com/meshd-project/meshd/seed/file"
 	"github.com/meshd-project/meshd/seed/route"
 )
-
-var log = logging.Logger("meshd/files")
 
 // Config configures New.
 type Config struct {
