@@ -41,6 +41,8 @@ type fakePeers struct {
 
 func (p *fakePeers) AnyConnected(context.Context) bool { return !p.alone }
 
+func (p *fakePeers) HasSeeds() bool { return !p.alone }
+
 func (p *fakePeers) Manifest(ctx context.Context, w fetch.Request) ([]byte, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -115,6 +115,9 @@ func (p *process) AnyConnected(context.Context) bool {
 	return len(slices.Collect(p.cluster.processes)) > 1
 }
 
+// HasSeeds matters only to a node that gets no connection to a registry. No history has such a node.
+func (p *process) HasSeeds() bool { return false }
+
 func (p *process) Manifest(ctx context.Context, w fetch.Request) ([]byte, error) {
 	data, err := p.findPart(ctx, w, "manifests/")
 	if _, public := p.Stat(w.Ref, w.Digest); err == nil && public {

@@ -122,6 +122,22 @@ func TestRuntimeGoesItsOwnWayIfMeshdHasNone(t *testing.T) {
 	}
 }
 
+// The trusted node could download the manifest, but without a seed nobody would read the layers.
+func TestRuntimeGoesItsOwnWayIfOnlyATrustedHostHasOne(t *testing.T) {
+	l := newLab(t)
+	harness.NeedPrograms(t, "containerd", "ctr")
+	const dropped = "10.9.0.253"
+	first := l.host("first", "10.9.0.1").start("--registry=a.test=http://" + registryAddr)
+	h := l.host("blocked", "10.9.0.2")
+	h.nft("table ip firewall { chain out { type filter hook output priority 0; ip daddr " + dropped + " drop; }; }")
+	h.join("--registry=a.test=https://" + dropped)
+	waitConnected(first, h)
+	h.fetch(harness.StartContainerd(t), "a.test", registryAddr)
+	if log := h.process.Output(); strings.Contains(log, "using cached authorization") {
+		t.Errorf("the node has begun to serve an image whose layers it cannot get:\n%s", log)
+	}
+}
+
 // A node with a login cannot ask whether an image is public. If it took the image for private, it would
 // not look for its peers' copies, and would read a second one after the outage.
 func TestNewNodeWithALoginPreheatsInAnOutage(t *testing.T) {

@@ -100,6 +100,9 @@ func (b *Mesh) AnyConnected(ctx context.Context) bool {
 	return b.Settled(ctx) == nil && b.Connected() > 0
 }
 
+// HasSeeds implements names.Content.
+func (b *Mesh) HasSeeds() bool { return b.Seeds() > 0 }
+
 // Manifest implements names.Content.
 func (b *Mesh) Manifest(ctx context.Context, q fetch.Request) ([]byte, error) {
 	// The store can take note of the media type only when it has the whole manifest.

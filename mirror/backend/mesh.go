@@ -14,6 +14,7 @@ type Mesh struct {
 	Store     *store.Store
 	Origin    *Origin             // of Exchange
 	Connected func() int          // how many members are connected
+	Seeds     func() int          // how many other seeds can be used
 	Offer     func(exchange.Used) // lets the seeds copy a blob
 	Provide   func(digest.Digest) // tells the DHT that a blob is here
 }

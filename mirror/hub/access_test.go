@@ -142,6 +142,7 @@ type onePeer struct {
 }
 
 func (onePeer) AnyConnected(context.Context) bool                         { return true }
+func (onePeer) HasSeeds() bool                                            { return false }
 func (onePeer) Tell(names.Name)                                           {}
 func (onePeer) TellGrants(names.Name, names.Hash, bool)                   {}
 func (onePeer) CheckPublic(context.Context, oci.Ref, digest.Digest) error { return nil }

@@ -55,6 +55,8 @@ type Disk interface {
 type Content interface {
 	// AnyConnected waits until this node has looked for other nodes, and reports whether there are any.
 	AnyConnected(ctx context.Context) bool
+	// HasSeeds reports whether the mesh has a seed that could read blobs for this node.
+	HasSeeds() bool
 	// Manifest returns a manifest from this disk or a peer. If no node has it, one node reads it
 	// from the registry for all. The resolver verifies the digest.
 	Manifest(ctx context.Context, w fetch.Request) ([]byte, error)
@@ -94,6 +96,7 @@ func (alone) Get(oci.Ref, digest.Digest, bool) (string, []byte, bool)   { return
 func (alone) Put(oci.Ref, digest.Digest, string, []byte, bool) error    { return nil }
 func (alone) Use(oci.Ref, digest.Digest)                                {}
 func (alone) AnyConnected(context.Context) bool                         { return false }
+func (alone) HasSeeds() bool                                            { return false }
 func (alone) Manifest(context.Context, fetch.Request) ([]byte, error)   { return nil, ErrNotShared }
 func (alone) CheckPublic(context.Context, oci.Ref, digest.Digest) error { return nil }
 func (alone) Name(oci.Ref, digest.Digest) digest.Digest                 { return "" }

@@ -47,6 +47,16 @@ func WithLikelyOwnWay(ctx context.Context) context.Context {
 	return context.WithValue(ctx, ownWayKey{}, likelyOwnWay)
 }
 
+// isLeftToClient reports whether a client should read a manifest from the registry itself, although
+// a trusted node could download it. That is so if no node has the manifest and there is no seed.
+// Nobody would then read its layers for this node, and the client would wait for them in vain.
+func (r *Resolver) isLeftToClient(ctx context.Context, q Query, cause error) bool {
+	if q.Kind != Manifest || q.by != client || !errors.Is(cause, errUnreached) {
+		return false
+	}
+	return !r.mesh().Content.HasSeeds() && !r.isInMesh(ctx, q.Ref, q.Digest)
+}
+
 // leaveIfBlocked calls leave if the registry of a repository that this node has never read is
 // blocked for peerBlockedTimeout. It returns when ctx ends.
 func (r *Resolver) leaveIfBlocked(ctx context.Context, ref oci.Ref, leave func()) {
