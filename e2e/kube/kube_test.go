@@ -104,6 +104,12 @@ func (r release) meshd(n *node, command string) string {
 // that containerd pulls through them.
 func (r release) checkMesh() {
 	r.t.Helper()
+	r.checkMeshAt("127.0.0.1:16")
+}
+
+// checkMeshAt is checkMesh for nodes whose mirror has a given address.
+func (r release) checkMeshAt(mirror string) {
+	r.t.Helper()
 	for _, n := range r.nodes {
 		r.eventually("the mesh", func() error {
 			s, err := r.status(n)
@@ -113,7 +119,7 @@ func (r release) checkMesh() {
 			return err
 		})
 		r.eventually(hostsFile, func() error {
-			return n.command("grep", "-q", "127.0.0.1:16", hostsFile).Run()
+			return n.command("grep", "-q", mirror, hostsFile).Run()
 		})
 	}
 }
