@@ -22,7 +22,8 @@ func (s *Store) move(from digest.Digest, names map[digest.Digest]bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.entries[from]
-	if old == nil || s.closed || old.state != stateComplete && !old.idle() {
+	isArriving := old != nil && old.state != stateComplete && !old.idle()
+	if old == nil || s.closed || isArriving {
 		return nil
 	}
 	order := publicLast(names)

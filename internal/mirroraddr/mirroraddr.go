@@ -29,7 +29,8 @@ const (
 func PrivilegedFor(addr string) string {
 	host, port, _ := net.SplitHostPort(addr)
 	isAll := host == "" || net.ParseIP(host).IsUnspecified()
-	if port == PlainPort && (isAll || host == "127.0.0.1" || host == "localhost") {
+	hasLoopback := isAll || host == "127.0.0.1" || host == "localhost"
+	if port == PlainPort && hasLoopback {
 		return Privileged
 	}
 	return ""

@@ -31,7 +31,8 @@ func (v *fileVersion) chooseRead(ctx context.Context, a gateway.Request) {
 	}
 	w := reads.Wish{HeaderOnly: a.Extent == gateway.HeaderOnly, Resumes: readIn(begun, versionTag)}
 	spans, _ := byterange.ParseAll(a.Conditions.Get("Range"), v.info.Size)
-	if len(spans) == 1 && spans[0].Len < v.info.Size && (begun == "" || w.Resumes != 0) {
+	isOnePart := len(spans) == 1 && spans[0].Len < v.info.Size
+	if isOnePart && (begun == "" || w.Resumes != 0) {
 		w.Range = byterange.Run{Off: spans[0].Off, End: spans[0].Off + spans[0].Len}
 	}
 	d := v.files.reads.Choose(ctx, version, w)

@@ -41,7 +41,8 @@ func (b *BucketNames) has(name digest.Digest) bool { return b.names[name] }
 func (b *BucketNames) add(moves store.Moves, listed []string) {
 	for from, names := range moves {
 		for to, public := range names {
-			if public && to != from && !b.names[to] && !isAtAny(listed, to) {
+			isNew := to != from && !b.names[to]
+			if public && isNew && !isAtAny(listed, to) {
 				b.names[to] = true
 				b.unsaved = true
 			}

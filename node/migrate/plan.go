@@ -34,7 +34,9 @@ func makePlan(s *store.Store, old Old) store.Plan {
 		p.addLargePrivateFile(b.Digest)
 		// Most private images have no record with a name. But the name of a private manifest tells its
 		// registry, and its base layers may be stored as public blobs.
-		if _, scoped := store.Content(b.Digest); scoped && old.HasTags && b.MediaType != "" && !b.Public {
+		_, scoped := store.Content(b.Digest)
+		isPrivateManifest := scoped && b.MediaType != "" && !b.Public
+		if old.HasTags && isPrivateManifest {
 			p.addManifest(b.Digest, false)
 		}
 	}

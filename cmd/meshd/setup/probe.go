@@ -35,7 +35,8 @@ func checkPrivilegedPort(ctx context.Context, addr string) error {
 	}
 	var failed *net.OpError
 	err := mirroraddr.Ask(ctx, addr)
-	if err == nil || ctx.Err() != nil || errors.As(err, &failed) && failed.Op == "dial" {
+	notConnected := errors.As(err, &failed) && failed.Op == "dial"
+	if err == nil || ctx.Err() != nil || notConnected {
 		return nil
 	}
 	return fmt.Errorf("%s is taken by another program (%w): give the node and setup another port below 1024 as --mirror-addr", addr, err)

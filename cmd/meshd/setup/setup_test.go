@@ -22,7 +22,8 @@ var testDefaults = kong.Vars{"admin_addr": "127.0.0.1:65002", "data_dir": "/var/
 
 // withMirrorAddr adds that flag if it is missing, so that no test looks for this machine's node.
 func withMirrorAddr(args []string) []string {
-	if slices.Contains(args, "--mirror-addr") || len(args) > 0 && (args[0] == "registry" || args[0] == "certificates") {
+	needsNoAddress := len(args) > 0 && (args[0] == "registry" || args[0] == "certificates")
+	if slices.Contains(args, "--mirror-addr") || needsNoAddress {
 		return args
 	}
 	return append(slices.Clone(args), "--mirror-addr", onLoopback)
