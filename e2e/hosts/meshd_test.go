@@ -13,8 +13,10 @@ import (
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
 
-// nodeCommand is that of deploy/meshd.service, for a user without privileges.
+// nodeCommand runs the node as deploy/meshd.service does. Its user's only privilege is to open
+// the mirror's port.
 const nodeCommand = "setpriv --reuid nobody --regid nogroup --clear-groups --no-new-privs " +
+	"--inh-caps +net_bind_service --ambient-caps +net_bind_service " +
 	"env HOME=/var/lib/meshd " +
 	"meshd run --config /etc/meshd/meshd.yaml --data-dir /var/lib/meshd --mesh-key /etc/meshd/mesh.key"
 
