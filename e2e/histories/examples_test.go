@@ -170,3 +170,20 @@ func TestListThatAWitnessHasReadOutlivesIt(t *testing.T) {
 		}
 	})
 }
+
+// The hub refuses the seed for a while, and then gives it an old commit again. That says nothing
+// about the branch, which only a host has seen at that commit, and before the refusal.
+func TestCommitDoesNotBringBackARefusedBranch(t *testing.T) {
+	drift := step{Action: "drift", Node: 2, Repository: model, Choice: 1, Password: 1, Eager: true}
+	inExample(t, fromAnyone, func(h *history, _ *inMemory) {
+		for _, s := range []step{
+			drift, drift,
+			{Action: "firewall", Node: 1, Repository: lib, Choice: 1, Eager: true},
+			{Action: "stop", Node: 1, Repository: twin},
+			{Action: "outage", Node: 1, Repository: app, Choice: 4, Password: 1, Eager: true},
+			{Action: "outage", Node: seed, Repository: model, Choice: 8},
+		} {
+			h.play(s)
+		}
+	})
+}

@@ -280,10 +280,14 @@ func (r *Resolver) filesAllowed(auth string, q ModelQuery, commit string) (whole
 	return whole, later(all.at, one.at)
 }
 
-// revisionRefusedAt returns the last refusal of a revision, or of its commit, that ends the grants of
-// holder for a client.
+// revisionRefusedAt returns the last refusal of a revision, of its commit or of its repository that
+// ends the grants of holder for a client.
 func (r *Resolver) revisionRefusedAt(holder string, q ModelQuery, commit string, reports []Report) time.Time {
-	refused := later(r.ledger.refusalOf(holder, q.name()), r.ledger.refusalOf(q.Auth, q.name()), r.ledger.refusalOf(holder, TagName(q.Ref, commit)))
+	n := q.name()
+	refused := r.ledger.refusalOf(q.Auth, n)
+	for _, scope := range []Name{n, TagName(q.Ref, commit), n.scope(repository)} {
+		refused = later(refused, r.ledger.refusalOf(holder, scope))
+	}
 	for _, rep := range reports {
 		if holder == anonymous {
 			refused = later(refused, rep.Refused, rep.Closed)
