@@ -23,6 +23,9 @@ type Report struct {
 	Grants grants.Excerpt // of Question.Login
 
 	From string // the node's peer id, in a result of Witnesses
+	// RoundTrip is how long the report took to get. Clocks need not agree, so its times may be too
+	// early by that much.
+	RoundTrip time.Duration
 }
 
 // WithPins returns the given reports, each followed by that about its pin.

@@ -153,11 +153,13 @@ func (r *Resolver) combineReports(reports []Report, m Meaning, deleted bool) (vo
 	var pinned, recent []Report
 	for _, rep := range reports {
 		otherVersion := !m.At.IsZero() && rep.Version != m.Version
+		// A trusted node checks a reported loss at once, so its response may follow within a round trip.
+		lost := m.LostAt.After(m.At.Add(rep.RoundTrip))
 		switch {
 		case !rep.Vouched, rep.Target == (Target{}), otherVersion:
 		case rep.Pinned:
 			pinned = append(pinned, rep)
-		case !deleted && !m.isLost() && r.StillCounts(rep.Meaning):
+		case !deleted && !lost && r.StillCounts(rep.Meaning):
 			recent = append(recent, rep)
 		}
 	}

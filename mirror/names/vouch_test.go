@@ -42,3 +42,27 @@ func TestVouchedReportDoesNotDependOnOrderOfReports(t *testing.T) {
 		})
 	}
 }
+
+// A host gets a 404 for a tag, and a trusted node that hears of it gets the tag with its credentials.
+// The host dates that response by its question, which may put it before the 404.
+func TestVouchingDoesNotDependOnTheDelayOfAReport(t *testing.T) {
+	const roundTrip = 100 * time.Millisecond
+	r := &Resolver{cfg: Config{StaleTTL: time.Hour}}
+	lostAt := time.Now()
+	for name, row := range map[string]struct {
+		earlier time.Duration
+		want    bool
+	}{
+		"it may have followed the 404": {roundTrip / 2, true},
+		"it came before the 404":       {2 * roundTrip, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := Means(Target{Digest: digest.FromString("image")}, lostAt.Add(-row.earlier), false)
+			rep := Report{Meaning: m, Vouched: true, RoundTrip: roundTrip}
+			m.LostAt = lostAt
+			if _, ok := r.combineReports([]Report{rep}, m, false); ok != row.want {
+				t.Errorf("vouched: %t, want %t", ok, row.want)
+			}
+		})
+	}
+}
