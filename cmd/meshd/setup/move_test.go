@@ -147,6 +147,28 @@ func TestLoginsAreNotCopiedThroughALinkOutOfAHome(t *testing.T) {
 	}
 }
 
+func TestLoginFileThatIsALinkStaysOne(t *testing.T) {
+	const file = "home/ann/dotfiles/docker.json"
+	for _, kind := range []string{"relative", "absolute"} {
+		t.Run(kind, func(t *testing.T) {
+			root := t.TempDir()
+			tree{file: `{"auths": {"127.0.0.1:65001": {"auth": "eA=="}}}`, "home/ann/.docker/other": ""}.write(t, root)
+			link := filepath.Join(root, "home/ann/.docker/config.json")
+			to := map[string]string{"relative": "../dotfiles/docker.json", "absolute": filepath.Join(root, file)}[kind]
+			if err := os.Symlink(to, link); err != nil {
+				t.Fatal(err)
+			}
+			mustSetUp(t, root, "podman")
+			if got, err := os.Readlink(link); got != to {
+				t.Errorf("the link leads to %q: %v", got, err)
+			}
+			if got := readLogins(filepath.Join(root, file)); len(got) != 2 {
+				t.Errorf("the file has the logins %v", got)
+			}
+		})
+	}
+}
+
 func TestLoginOfACredentialHelperIsReported(t *testing.T) {
 	for _, old := range []string{`{"auths": {"127.0.0.1:65001": {}}}`, `{"credHelpers": {"127.0.0.1:65001": "pass"}}`} {
 		if text, err := withCopiedLogins([]byte(old), mirroraddr.Plain, mirroraddr.Privileged); string(text) != old || err == nil {

@@ -27,6 +27,15 @@ import (
 // link out of dir.
 type loginFile struct{ dir, name string }
 
+// realName resolves the links in the file's name, if they stay below dir.
+func (f loginFile) realName() string {
+	name, err := filepath.Rel(target(f.dir), target(filepath.Join(f.dir, f.name)))
+	if err != nil || !filepath.IsLocal(name) {
+		return f.name
+	}
+	return name
+}
+
 var (
 	loginsInHome   = []string{".config/containers/auth.json", dockerConfig, ".apptainer/docker-config.json"}
 	globalAuthFile = regexp.MustCompile(`(?m)^\s*global_auth_file\s*=\s*["']([^"']+)`)
@@ -121,7 +130,8 @@ func (h host) copyLoginsIn(f loginFile) (copied bool, err error) {
 		return false, nil // many users have no home
 	}
 	defer root.Close()
-	old, owner, err := readIn(root, f.name)
+	name := f.realName()
+	old, owner, err := readIn(root, name)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return false, nil
 	}
@@ -132,7 +142,7 @@ func (h host) copyLoginsIn(f loginFile) (copied bool, err error) {
 	if bytes.Equal(text, old) {
 		return false, incomplete
 	}
-	if err := replaceIn(root, f.name, text, owner); err != nil {
+	if err := replaceIn(root, name, text, owner); err != nil {
 		return false, err
 	}
 	return true, incomplete
