@@ -56,6 +56,8 @@ type labRun struct {
 	*exec.Cmd
 	tmp   string   // its TMPDIR
 	links []string // network interfaces before it started
+
+	progress bytes.Buffer // what it has written to standard error, once result has returned
 }
 
 func newLabRun(t *testing.T, scenario string, args ...string) *labRun {
@@ -65,6 +67,19 @@ func newLabRun(t *testing.T, scenario string, args ...string) *labRun {
 	r := &labRun{Cmd: exec.Command(harness.Meshd(t), append(append([]string{"sim", "lab"}, args...), file)...), tmp: t.TempDir(), links: links(t)}
 	r.Env = append(os.Environ(), "TMPDIR="+r.tmp)
 	return r
+}
+
+// result runs the lab and returns its result. The run needs the flag --json.
+func (r *labRun) result(t *testing.T) labResult {
+	t.Helper()
+	r.Stderr = &r.progress
+	out, err := r.Output()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, &r.progress)
+	}
+	var got labResult
+	harness.Must(t, json.Unmarshal(out, &got))
+	return got
 }
 
 func links(t *testing.T) []string {
@@ -166,14 +181,7 @@ func TestLab(t *testing.T) {
 	needLab(t)
 	logs := t.TempDir()
 	r := newLabRun(t, labScenario+"busy: 1\n", "--json", "--sims", "1", "--proxies", "--direct", "--logs", logs)
-	var errs bytes.Buffer
-	r.Stderr = &errs
-	out, err := r.Output()
-	if err != nil {
-		t.Fatalf("%v\n%s", err, &errs)
-	}
-	var got labResult
-	harness.Must(t, json.Unmarshal(out, &got))
+	got := r.result(t)
 	l := got.Lab
 	t.Logf("last %.2f s, bound %.2f s, simulated %.2f s, origin %.4f, into b %.3f, with headers %.3f",
 		l.LastS, l.BoundS, got.Simulator.LastS, l.OriginCopies, l.IntoZone["b"], l.Wire["b"])
@@ -195,7 +203,7 @@ func TestLab(t *testing.T) {
 	if p := got.Proxies; p.Completed != 2 || p.OriginCopies != 2 {
 		t.Errorf("a proxy in each zone got %+v", p)
 	}
-	if links := l.Links; len(links) != 2 || links[0].Out < 1 || links[1].In < 1 || links[0].In >= 1 {
+	if links := l.Links; len(links) != 2 || links[0].Out < 1 || links[1].In < 1 {
 		t.Errorf("the links carried %+v, want a copy from zone a to zone b", links)
 	}
 	if d := got.Direct; d.Completed != 2 || d.OriginCopies != 2 || d.CrossedCopies < 1 || d.CrossedCopies > 1.05 {
@@ -211,6 +219,28 @@ func TestLab(t *testing.T) {
 	}
 }
 
+// The seed beside the registry reads for both zones, so the image crosses the link in one direction.
+// Seeds find out who is nearest by timing requests. The zones are 400 ms apart, because on a busy
+// machine the lab's router delays packets by much more than the 20 ms of the other tests. For the
+// same reason this test does not run beside them.
+func TestLabNearestSeedReads(t *testing.T) {
+	needLab(t)
+	far := strings.Replace(labScenario, "wan: {rtt: 20ms", "wan: {rtt: 400ms", 1)
+	r := newLabRun(t, far+"busy: 1\n", "--json", "--sims", "1")
+	l := r.result(t).Lab
+	if l.Completed != 2 || l.Failed != 0 || l.WrongBytes != 0 {
+		t.Errorf("got %+v\n%s", l, &r.progress)
+	}
+	if len(l.Links) != 2 {
+		t.Fatalf("got the links %+v, want one for each zone", l.Links)
+	}
+	a, b := l.Links[0], l.Links[1]
+	if a.Out < 1 || b.In < 1 || a.In >= 1 {
+		t.Errorf("the links carried %+v, want a copy from zone a to zone b, and none back", l.Links)
+	}
+	r.checkGone(t, true)
+}
+
 // During the pulls a host is killed, a zone is cut off for a second and a seed is stopped for a
 // second. The other hosts still get the image.
 func TestLabFaults(t *testing.T) {
@@ -223,16 +253,9 @@ faults:
   - {at: 1s, stop_seeds: 1, for: 1s}
 `
 	r := newLabRun(t, faults, "--json", "--sims", "1")
-	var errs bytes.Buffer
-	r.Stderr = &errs
-	out, err := r.Output()
-	if err != nil {
-		t.Fatalf("%v\n%s", err, &errs)
-	}
-	var got labResult
-	harness.Must(t, json.Unmarshal(out, &got))
+	got := r.result(t)
 	if l := got.Lab; l.Completed != 2 || l.Killed != 1 || l.Failed != 0 || l.WrongBytes != 0 || l.OriginCopies > harness.MaxCopies+got.lost(l.Races) {
-		t.Errorf("got %+v\n%s", l, &errs)
+		t.Errorf("got %+v\n%s", l, &r.progress)
 	}
 	r.checkGone(t, true)
 }
