@@ -393,12 +393,11 @@ func TestRelayOfWrongBlocksIsNotBlamed(t *testing.T) {
 	}
 }
 
-// An old sender, which does not know how this node asks for blocks, sends the whole piece.
-func TestOldSenderSendsWholePiece(t *testing.T) {
+func TestResponseHasToBeginWithTheRequestedBlock(t *testing.T) {
 	data, _ := content(4<<20, 43)
 	r := startReceiver(t, data)
 	stalled := startSender(t, r.node, data, func(s *sender) { s.until = 2 * testBlock })
-	old := startSender(t, r.node, data, func(s *sender) {
+	whole := startSender(t, r.node, data, func(s *sender) {
 		s.edit = func(p *dataport.Piece) {
 			p.Off, p.Size, p.Arrived, p.Attestation = 0, swarm.MinPieceSize, nil, p.Attested()
 		}
@@ -415,8 +414,11 @@ func TestOldSenderSendsWholePiece(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer arriving.close()
-	if why := r.fetch(t.Context(), old); why != 0 {
-		t.Errorf("failure %d", why)
+	if why := r.fetch(t.Context(), whole); why != swarm.FailedNotFound {
+		t.Errorf("the whole piece: failure %d, want %d", why, swarm.FailedNotFound)
+	}
+	if why := r.fetch(t.Context(), startSender(t, r.node, data, nil)); why != 0 {
+		t.Errorf("the missing blocks: failure %d", why)
 	}
 	r.checkPiece()
 	if end, err := arriving.arriving.await(t.Context(), 2*testBlock); end != swarm.MinPieceSize || err != nil {

@@ -377,8 +377,8 @@ func (d *download) checkHeader(resp *http.Response) error {
 		d.checkpoints = make([]byte, wire.CheckpointsSize)
 		length -= wire.CheckpointsSize
 	}
-	d.start = d.n - length
-	if d.start != 0 && d.start != int64(d.first)*wire.BlockSize(d.size) {
+	d.start = int64(d.first) * wire.BlockSize(d.size)
+	if length != d.n-d.start {
 		why := swarm.FailedProtocol
 		if length >= 0 && length <= swarm.MaxPieceSize { // a liar may have told either node a wrong size of the blob
 			why = swarm.FailedNotFound

@@ -13,6 +13,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/fetch"
 )
@@ -34,7 +35,7 @@ func leavePartial(t *testing.T, a *node, d digest.Digest, data []byte, n int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := partial.WritePiece(i, data[off:off+k], sum, att.Proof()); err != nil {
+		if err := partial.FinishPiece(i, 0, data[off:off+k], sum, store.Step{}, att.Proof()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -143,8 +143,8 @@ func (ro rollout) play(t *testing.T, data []byte, d digest.Digest) {
 
 func (ro rollout) badResponses() int { return int(min(ro.BadAt, 1)) }
 
-// checkCopies allows one copy, and the exceptions in docs/pulls.md. A bad response costs one copy more, and
-// a second if the hosts that notice it suspect an honest one.
+// checkCopies allows one copy, and the exceptions in docs/slow-pulls.md. A bad response costs
+// one copy more, and a second if the hosts that notice it suspect an honest one.
 func (ro rollout) checkCopies(t *testing.T, sent int64, nodes []*node) {
 	most := int64(1+2*ro.badResponses())*rolloutSize + swarm.MinPieceSize
 	for _, n := range nodes {

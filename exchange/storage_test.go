@@ -7,9 +7,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
 )
 
 // An origin fetch stores no piece before the core knows that the blob is open. The core ignores
@@ -82,7 +83,7 @@ func TestCompleteBlobStaysUntilCoreKnows(t *testing.T) {
 		if err := p.beginPartial(st, int64(len(data)), false); err != nil {
 			t.Fatal(err)
 		}
-		if err := p.state.disk.partial.WritePiece(0, data, sha256.Sum256(data), nil); err != nil {
+		if err := p.state.disk.partial.FinishPiece(0, 0, data, sha256.Sum256(data), store.Step{}, nil); err != nil {
 			t.Fatal(err)
 		}
 		go s.commit(t.Context(), p, p.state.disk.partial)

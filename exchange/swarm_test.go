@@ -20,6 +20,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/fetch"
 )
@@ -300,7 +301,7 @@ func serveSignedBy(t *testing.T, n *node, who func() notary, d digest.Digest, da
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := partial.WritePiece(i, data[off:off+k], sum, att.Proof()); err != nil {
+		if err := partial.FinishPiece(i, 0, data[off:off+k], sum, store.Step{}, att.Proof()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/seed/origin"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // Credentials of clients. Private repositories accept the good ones.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 	"github.com/meshd-project/meshd/mirror/outcome"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/routecheck"
-	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/internal/runtimes/routecheck"
 	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/mirror/names/grants"
 )
 
 // Config holds what an operator may tune. A zero field means its default.

@@ -1,6 +1,22 @@
 // Package mirror is what container clients talk to: the OCI distribution API as an [http.Handler].
 // It answers pulls from the mesh and forwards pushes to the registry.
 //
+// # The packages below it
+//
+// Together they do all that happens between a client and a registry.
+//
+//	names     what a name means, and who may have it; names/tags asks trusted nodes, and
+//	          names/grants saves what registries have told credentials
+//	origin    the registry client; origin/file reads plain files, and origin/route chooses proxies
+//	content   reads a blob from the mesh, or else from its origin
+//	send      writes a blob, or ranges of it, to a client
+//	proxy     serves clients that use the node as their HTTPS proxy
+//	ollama    turns ollama's requests into those of the OCI API
+//	hub       serves models
+//	gateway   serves plain files by their URLs
+//	files     names the files of hub and gateway in the mesh
+//	outcome   notes how a request has ended, for the list of pulls and the metrics
+//
 // # The path of a request
 //
 //	ServeHTTP         mirror.go    answers errors (fail)
@@ -25,7 +41,7 @@
 //
 // # Files in reading order
 //
-//	registries.go   questions to registries, by the client in seed/origin
+//	registries.go   questions to registries, by the client in mirror/origin
 //	mirror.go       Mirror, and the path of a request
 //	request.go      parse and check a request; path.go and upstream.go have the grammar
 //	credentials.go  when a client's login is used, and when it is asked for one

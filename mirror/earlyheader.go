@@ -9,8 +9,8 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
-	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/mirror/content"
+	"github.com/meshd-project/meshd/mirror/internal/salted"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 

@@ -10,12 +10,12 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/overdue"
-	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 	"github.com/meshd-project/meshd/mirror/content"
+	"github.com/meshd-project/meshd/mirror/internal/overdue"
+	"github.com/meshd-project/meshd/mirror/internal/salted"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 

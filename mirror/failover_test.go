@@ -12,7 +12,7 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // queuedBlobs is a mesh whose blobs wait for their turn until some time.
@@ -116,8 +116,8 @@ type vouchingPeers struct {
 }
 
 func (p vouchingPeers) Ask(context.Context, names.Question) []names.Report {
-	version := names.Means(names.Target{Digest: p.manifest}, time.Now(), false)
-	return []names.Report{{Meaning: version, Vouched: true, Pinned: true, Private: true}}
+	version := names.NewResolution(names.Target{Digest: p.manifest}, time.Now(), false)
+	return []names.Report{{Resolution: version, Vouched: true, Pinned: true, Private: true}}
 }
 
 func TestClientWaitsForTheMeshInAnOutage(t *testing.T) {

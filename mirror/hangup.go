@@ -7,8 +7,8 @@ import (
 	"regexp"
 
 	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/mirror/origin"
 	"github.com/meshd-project/meshd/mirror/outcome"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // needsProxy is a query parameter with which the token endpoint refuses every client.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 	"github.com/meshd-project/meshd/mirror/outcome"
-	"github.com/meshd-project/meshd/seed/origin"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
 func TestOnlyDockersResolverGetsAClosedConnection(t *testing.T) {

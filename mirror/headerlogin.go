@@ -15,7 +15,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/internal/salted"
 )
 
 // A runtime sends the login header of its hosts.toml with every request. If the password in it is

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 func TestLoginHeaderIsForItsRegistry(t *testing.T) {

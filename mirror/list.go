@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 

@@ -7,7 +7,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 func TestTags(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshd-project/meshd/internal/clientsetup"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
-	"github.com/meshd-project/meshd/internal/salted"
-	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/mirror/internal/salted"
+	"github.com/meshd-project/meshd/mirror/names/grants"
 )
 
 const (

@@ -17,9 +17,9 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/meshd-project/meshd/mirror/grants"
-	"github.com/meshd-project/meshd/mirror/grants/grantstest"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/names/grants"
+	"github.com/meshd-project/meshd/mirror/names/grants/grantstest"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // loginWorld has private images in several registries, and the web site example.com.

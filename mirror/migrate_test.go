@@ -10,9 +10,9 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/fetch"
-	"github.com/meshd-project/meshd/mirror/grants"
-	"github.com/meshd-project/meshd/mirror/grants/grantstest"
 	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/mirror/names/grants"
+	"github.com/meshd-project/meshd/mirror/names/grants/grantstest"
 )
 
 // diskInventory is the names.Inventory of a node without peers.
@@ -79,8 +79,8 @@ func TestMigrationKeepsTheVersionThatAnOutageWouldHaveServed(t *testing.T) {
 		time.Sleep(time.Hour)
 		w.upgrade(func(rec *names.Record) {
 			if rec.Name == names.TagName(appRef, "latest") {
-				rec.Old = &names.OldRecord{Earlier: []names.Meaning{rec.Meaning}, Given: rec.At}
-				rec.Meaning = names.Means(names.Target{Digest: digest.FromString("only checked")}, time.Now(), true)
+				rec.Old = &names.OldRecord{Earlier: []names.Resolution{rec.Resolution}, Given: rec.At}
+				rec.Resolution = names.NewResolution(names.Target{Digest: digest.FromString("only checked")}, time.Now(), true)
 			}
 		})
 		w.origin.down = errNoRoute
@@ -103,8 +103,8 @@ func TestMigrationGivesPlatformsOnOtherHostsTheirRecords(t *testing.T) {
 		p.held[index] = data
 		p.held[platform.manifest] = platform.data
 		tag := names.TagName(appRef, "latest")
-		pulled := names.Means(names.Target{Digest: index}, time.Now(), true)
-		w.Restore(names.Saved{Records: []names.Record{{Name: tag, Meaning: pulled, Old: new(names.OldRecord)}}})
+		pulled := names.NewResolution(names.Target{Digest: index}, time.Now(), true)
+		w.Restore(names.Saved{Records: []names.Record{{Name: tag, Resolution: pulled, Old: new(names.OldRecord)}}})
 		w.join(nil)
 		saved := w.Saved() // the node restarts before any host has asked
 		w.forgetAnswers()

@@ -15,7 +15,7 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 func TestBlockedRegistryCostsRuntimesLittleTime(t *testing.T) {
@@ -86,7 +86,7 @@ func (m partialMesh) Ask(_ context.Context, q names.Question) []names.Report {
 	if d == "" || q.Kind != names.Tag {
 		return nil
 	}
-	return []names.Report{{Meaning: names.Means(names.Target{Digest: d}, at, true)}}
+	return []names.Report{{Resolution: names.NewResolution(names.Target{Digest: d}, at, true)}}
 }
 
 func TestClientWithProxyGetsOnlyWhatTheMeshCanDeliver(t *testing.T) {

@@ -19,8 +19,8 @@ import (
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/seed/origin"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // fakePeers is a mesh that has some manifests and reads others from the fake registry.
@@ -90,7 +90,7 @@ func (p *fakePeers) Ask(_ context.Context, q names.Question) []names.Report {
 	if !ok || q.Mode.AsksRegistry() && time.Since(t.At) > q.MaxAge {
 		return nil
 	}
-	return []names.Report{{Meaning: names.Means(names.Target{Digest: t.Digest}, t.At, true)}}
+	return []names.Report{{Resolution: names.NewResolution(names.Target{Digest: t.Digest}, t.At, true)}}
 }
 
 func (p *fakePeers) Tell(n names.Name) {
@@ -476,6 +476,59 @@ func TestPublicTag(t *testing.T) {
 		w.do("GET", appPath+"manifests/latest", "Accept", v1.MediaTypeImageManifest)
 		ask("answer to a client with a narrow Accept", ref, time.Hour, 1, moved.manifest)
 		ask("invalid repository", oci.Ref{Registry: "h.example", Repository: "../x"}, time.Hour, 0, "")
+	})
+}
+
+// The mesh stores a manifest a moment before the request for it ends. A node that asks in between
+// shares that request.
+func TestNodesShareARequestWhileItsManifestArrives(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := withPeers(t, Config{})
+		defer w.Close()
+		img := w.addImage(w.origin.repo(appRef.Registry, appRef.Repository), "latest", 1000)
+		w.origin.until = time.Now().Add(time.Second)
+		ask := func() {
+			q := names.Question{Name: names.ManifestName(appRef, img.manifest), Mode: names.Current, MaxAge: time.Minute}
+			if rep, err := w.names.Answer(t.Context(), q); err != nil || rep.Digest != img.manifest {
+				t.Errorf("report %+v: %v", rep, err)
+			}
+		}
+		var wg sync.WaitGroup
+		wg.Go(ask)
+		synctest.Wait()
+		if err := w.docs.Put(appRef, img.manifest, v1.MediaTypeImageManifest, img.data, false); err != nil {
+			t.Fatal(err)
+		}
+		wg.Go(ask)
+		wg.Wait()
+		if heads := w.origin.sent(http.MethodHead); heads != 1 {
+			t.Errorf("the registry got %d HEADs, want 1", heads)
+		}
+	})
+}
+
+// While a request for another node hangs, a client of this node gets the manifest. Later questions
+// do not wait for the request that hangs, neither while that response is fresh nor when it is old.
+func TestQuestionDoesNotWaitForAnOvertakenRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := withPeers(t, Config{})
+		defer w.Close()
+		img := w.addImage(w.origin.repo(appRef.Registry, appRef.Repository), "latest", 1000)
+		q := names.Question{Name: names.ManifestName(appRef, img.manifest), Mode: names.Current, MaxAge: time.Second}
+		w.origin.until = time.Now().Add(time.Hour)
+		go func() { _, _ = w.names.Answer(t.Context(), q) }()
+		synctest.Wait()
+		w.origin.until = time.Time{}
+		// With the node's own Accept, the client would share the request that hangs.
+		wantStatus(t, w.do("GET", appPath+"manifests/"+img.manifest.String(), "Accept", v1.MediaTypeImageManifest), 200)
+		for _, pause := range []time.Duration{0, 2 * q.MaxAge} {
+			time.Sleep(pause)
+			asked := time.Now()
+			rep, err := w.names.Answer(t.Context(), q)
+			if took := time.Since(asked); err != nil || rep.Digest != img.manifest || took > 0 {
+				t.Errorf("after %s: the report on %q took %s: %v", pause, rep.Digest, took, err)
+			}
+		}
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/internal/salted"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 

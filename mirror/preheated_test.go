@@ -18,7 +18,7 @@ func TestPreheatConfirmsPrivateBlobsForAnOutage(t *testing.T) {
 	}
 	blob := oci.Parts(doc.Data)[0].Digest
 	for _, confirmed := range []bool{false, true} {
-		check := w.Names().NewDrill(c)
+		check := w.Names().NewOutageCheck(c)
 		found, _ := check.Blob(t.Context(), blob)
 		check.Close()
 		if found.Private != confirmed || (len(check.Unconfirmed) == 0) != confirmed {

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // pulls reports whether some credentials get a manifest and the layer of its image.

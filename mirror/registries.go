@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/meshd-project/meshd/mirror/content"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // Registries sends the mirror's requests to the registries, through Client.

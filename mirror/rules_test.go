@@ -16,7 +16,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // The tests in this file are examples of the rules in docs/dev/access.md.
@@ -281,7 +281,7 @@ func TestOnlyAPullMovesATag(t *testing.T) {
 		moved := w.addImage(repo, "latest", 2000)
 		news := func(img image) {
 			time.Sleep(time.Hour)
-			_ = w.names.Hear(t.Context(), tag, names.Report{Meaning: names.Means(names.Target{Digest: img.manifest}, time.Now(), true)})
+			_ = w.names.Hear(t.Context(), tag, names.Report{Resolution: names.NewResolution(names.Target{Digest: img.manifest}, time.Now(), true)})
 		}
 		for check, ask := range map[string]func(){
 			"a kept image": func() { _, _ = w.names.Digest(t.Context(), oci.Image{Ref: appRef, Tag: "latest"}, "", true) },

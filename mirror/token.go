@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshd-project/meshd/internal/clientsetup"
-	"github.com/meshd-project/meshd/internal/seal"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/mirror/internal/seal"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 const maxQuery = 4096 // bytes of an encoded query

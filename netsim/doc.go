@@ -5,9 +5,9 @@
 //
 // # How a simulation runs
 //
-//  1. Find, Expand or Parse read a scenario: the nodes, their network, what they pull, and
-//     what goes wrong. Package spec decodes and checks the file.
-//  2. Scenario.Run starts the run. For meshd, newWorld makes a vnet.Topology, which draws
+//  1. Find, spec.Expand or spec.Parse read a scenario: the nodes, their network, what they pull,
+//     and what goes wrong. Package spec decodes and checks the file.
+//  2. Run starts the run. For meshd, newWorld makes a vnet.Topology, which draws
 //     everything random, a vnet.Engine, and a host for each node. It also schedules when hosts
 //     begin to pull (schedule.go) and the faults (fault.go). If the nodes are not new, their
 //     earlier pulls are run first (earlier.go).
@@ -17,11 +17,11 @@
 //     from the registry (origin.go). client.go is the local client that pulls the image. It may
 //     ask for the manifest first (manifest.go).
 //  4. A watcher ends the run when all pulls have ended and Scenario.Settle has passed, or with a
-//     *StalledError after a virtual minute without progress.
+//     *report.StalledError after a virtual minute without progress.
 //  5. world.result collects a Result. It can be written as JSON, as a table and as pictures
 //     (package report).
 //
-// For a rival system Scenario.Run calls rival.Run instead of steps 2 to 5.
+// For a rival system Run calls rival.Run instead of steps 2 to 5.
 //
 // The same scenario and seed give the same result, byte for byte, on any number of processors;
 // only the wall time differs. Runs share nothing and leave nothing behind.

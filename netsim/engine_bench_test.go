@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/meshd-project/meshd/netsim/report"
 )
 
 // BenchmarkTenThousand simulates the pull of 1 GiB by 10,000 nodes with real cores, and by fewer
@@ -31,7 +33,7 @@ layers: [{size: 1GiB}]`, size.hosts, size.zones-1, size.hosts))
 // measure simulates a scenario and reports wall time, CPU time for each stored piece, and peak
 // memory.
 func measure(b *testing.B, text string) {
-	s := parse(b, text).spec()
+	s := parse(b, text)
 	began, cpu := time.Now(), processorTime(b)
 	w, err := newWorld(s)
 	if err != nil {
@@ -39,7 +41,7 @@ func measure(b *testing.B, text string) {
 	}
 	var peak uint64
 	pieces := int64(1)
-	err = w.play(context.Background(), Options{Progress: func(p Progress) {
+	err = w.play(context.Background(), Options{Progress: func(p report.Progress) {
 		sample := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 		metrics.Read(sample)
 		peak, pieces = max(peak, sample[0].Value.Uint64()-sample[1].Value.Uint64()), p.Pieces

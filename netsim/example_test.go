@@ -6,11 +6,12 @@ import (
 	"log"
 
 	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // A program can change any field of a scenario between runs, and use all figures of the results.
 func Example() {
-	s, err := netsim.Parse("office.yaml", []byte(`
+	s, err := spec.Parse("office.yaml", []byte(`
 name: office
 host: {up: 100Mbit/s, down: 1Gbit/s}
 zones: [{name: office, hosts: 20}]
@@ -22,7 +23,7 @@ layers: [{size: 64MiB}]
 	}
 	for _, hosts := range []int{5, 20} {
 		s.Zones[0].Hosts = hosts
-		r, err := s.Run(context.Background(), netsim.Options{Seed: 1})
+		r, err := netsim.Run(context.Background(), s, netsim.Options{Seed: 1})
 		if err != nil {
 			log.Fatal(err)
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // The most nodes of a small and of a large scenario. Only `meshd sim goals` runs even larger ones.
@@ -36,8 +37,8 @@ func testGoalsOfSize(t *testing.T, minNodes, maxNodes int) {
 	}
 }
 
-func testGoals(t *testing.T, s *Scenario) {
-	r, err := s.Run(context.Background(), Options{Workers: 1})
+func testGoals(t *testing.T, s *spec.Scenario) {
+	r, err := Run(context.Background(), s, Options{Workers: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +59,7 @@ func TestLargeMeshesReadOneCopy(t *testing.T) {
 			t.Fatal(err)
 		}
 		runs[0].Layers[0].Size /= 20
-		r, err := runs[0].Run(t.Context(), Options{Workers: 1})
+		r, err := Run(t.Context(), runs[0], Options{Workers: 1})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/meshd-project/meshd/netsim/report"
 )
 
 // lowestLayerShare returns after which share of its pull the average host has the lowest layer.
-func lowestLayerShare(t *testing.T, text string) (share float64, r *Result) {
-	w, err := newWorld(parse(t, text).spec())
+func lowestLayerShare(t *testing.T, text string) (share float64, r *report.Result) {
+	w, err := newWorld(parse(t, text))
 	if err != nil {
 		t.Fatal(err)
 	}

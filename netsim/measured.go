@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
+	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
 // Measured is what can be seen from outside of a run with real processes. Into is indexed like
@@ -28,8 +30,8 @@ type Measured struct {
 
 // Result returns what was measured in the form of a simulated run's result. Control messages,
 // piece requests and the load of links stay 0: they cannot be seen from outside.
-func (s *Scenario) Result(p *Script, m *Measured) *Result {
-	r := &Result{
+func (m *Measured) Result(s *spec.Scenario, p *vnet.Script) *report.Result {
+	r := &report.Result{
 		Scenario: s.Name, System: m.System, Seed: s.Seed, Nodes: len(p.Nodes), Zones: len(s.Zones), Bytes: m.Image,
 		OriginRequests: m.OriginRequests, BySource: m.BySource, Quarantines: m.Quarantines, WrongBytes: m.WrongBytes, WallS: m.Wall.Seconds(),
 	}
@@ -46,7 +48,7 @@ func (s *Scenario) Result(p *Script, m *Measured) *Result {
 	}
 	report.SetOutcomes(r, outcomes)
 	report.SetBound(r, p.Bound)
-	report.SetCopies(r, s.spec().ZoneNames(), p.Home, m.OriginBytes, m.Into)
+	report.SetCopies(r, s.ZoneNames(), p.Home, m.OriginBytes, m.Into)
 	var moved int64
 	for _, n := range m.BySource {
 		moved += n

@@ -1,6 +1,10 @@
 package netsim
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/meshd-project/meshd/netsim/spec"
+)
 
 // Hosts that the arbiters turn away must not get a second lease from the next in rank.
 func TestFullHostsCostNoSecondCopy(t *testing.T) {
@@ -12,7 +16,7 @@ func TestFullHostsCostNoSecondCopy(t *testing.T) {
 	s := runs[0]
 	s.Zones[0].Hosts = 150
 	s.Host.Connections = limit
-	r, err := s.Run(t.Context(), Options{Workers: 1})
+	r, err := Run(t.Context(), s, Options{Workers: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,14 +30,14 @@ func TestFullHostsCostNoSecondCopy(t *testing.T) {
 
 // Hosts behind NAT need neighbours that they can dial, and the scouts of a zone are too few for that.
 func TestLargeZoneBehindNATReadsOneCopy(t *testing.T) {
-	s, err := Parse("nat.yaml", []byte(`name: nat
+	s, err := spec.Parse("nat.yaml", []byte(`name: nat
 zones: [{name: a, hosts: 80, unreachable: 65%}]
 host: {up: 25MB/s, down: 25MB/s}
 layers: [{size: 16MB}]`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := s.Run(t.Context(), Options{Workers: 1})
+	r, err := Run(t.Context(), s, Options{Workers: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,15 +4,16 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
+	"github.com/meshd-project/meshd/netsim/report"
 )
 
-func runFile(t *testing.T, name string) *Result {
+func runFile(t *testing.T, name string) *report.Result {
 	t.Helper()
 	runs, err := Find(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := runs[0].Run(t.Context(), Options{Workers: 1})
+	r, err := Run(t.Context(), runs[0], Options{Workers: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +58,7 @@ func TestRaceLostInSlowStartIsTriedAgain(t *testing.T) {
 	}
 	for i := range uint64(16) {
 		seed := runs[0].Seed + i
-		r, err := runs[0].Run(t.Context(), Options{Workers: 1, Seed: seed})
+		r, err := Run(t.Context(), runs[0], Options{Workers: 1, Seed: seed})
 		if err != nil {
 			t.Fatal(err)
 		}

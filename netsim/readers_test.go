@@ -49,7 +49,7 @@ func TestSampleOfMixes(t *testing.T) { playMixes(t, 0, sampleMixes) }
 func playMixes(t *testing.T, first, end uint64) {
 	for seed := first; seed < end; seed++ {
 		text := randomMix(rand.New(rand.NewPCG(seed, 1)))
-		res, err := parse(t, text).Run(t.Context(), Options{})
+		res, err := Run(t.Context(), parse(t, text), Options{})
 		if err != nil {
 			t.Errorf("mix %d: %v\n%s", seed, err, text)
 			continue
@@ -63,7 +63,7 @@ func playMixes(t *testing.T, first, end uint64) {
 // Hosts distrust each other because they send so slowly. One that then claims the pieces of another,
 // to read them from the registry, must not give the leases back and claim them again without end.
 func TestDistrustedHoldersCauseNoFloodOfClaims(t *testing.T) {
-	res, err := parse(t, `
+	res, err := Run(t.Context(), parse(t, `
 seed: 115
 host: {up: 100kB/s, down: 10MB/s}
 origin: {zone: "", egress: 2GB/s, rtt: 5ms}
@@ -72,7 +72,7 @@ zones: [{name: z0, hosts: 3}, {name: z1, hosts: 2}]
 layers: [{size: 150MB, count: 3}]
 pull: {parallel: 1}
 arrivals: [{kind: rolling, over: 20s}]
-`).Run(t.Context(), Options{})
+`), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,14 +28,14 @@ func Ready() []string {
 	return names
 }
 
-// Find is like Expand, but also takes the name of a ready-made scenario. For a file with the same
+// Find is like spec.Expand, but also takes the name of a ready-made scenario. For a file with the same
 // name write a path: "./table-20".
-func Find(name string) ([]*Scenario, error) {
+func Find(name string) ([]*spec.Scenario, error) {
 	text, err := ready.ReadFile("scenarios/" + name + ".yaml")
 	if err == nil {
-		return scenarios(spec.ExpandText(name+".yaml", text))
+		return spec.ExpandText(name+".yaml", text)
 	}
-	runs, err := Expand(name)
+	runs, err := spec.Expand(name)
 	if errors.Is(err, fs.ErrNotExist) && !strings.ContainsAny(name, "/.") {
 		return nil, fmt.Errorf("%q is neither a file nor a ready-made scenario: %w", name, fs.ErrNotExist)
 	}

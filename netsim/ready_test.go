@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 func TestFind(t *testing.T) {
@@ -32,7 +34,7 @@ func TestReadyScenariosAreValid(t *testing.T) {
 		t.Fatal("no scenarios", err)
 	}
 	for _, f := range files {
-		runs, err := Expand(f)
+		runs, err := spec.Expand(f)
 		if err != nil {
 			t.Error(err)
 			continue
@@ -57,7 +59,7 @@ func TestReadmeExample(t *testing.T) {
 	if !ok {
 		t.Fatal("no example")
 	}
-	if _, err := Parse("README.md", []byte(example)); err != nil {
+	if _, err := spec.Parse("README.md", []byte(example)); err != nil {
 		t.Error(err)
 	}
 }

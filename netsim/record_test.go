@@ -80,7 +80,7 @@ func TestRecordOfSomeNodes(t *testing.T) {
 
 func TestRecordOfUnknownNode(t *testing.T) {
 	opts := Options{Record: new(bytes.Buffer), RecordNodes: []string{"a-1", "c-1"}}
-	if _, err := parse(t, recordScenario).Run(context.Background(), opts); !errors.Is(err, ErrNoNode) || !strings.Contains(err.Error(), "c-1") {
+	if _, err := Run(context.Background(), parse(t, recordScenario), opts); !errors.Is(err, ErrNoNode) || !strings.Contains(err.Error(), "c-1") {
 		t.Errorf("error = %v", err)
 	}
 }
@@ -100,7 +100,7 @@ func (d *fullDisk) Write(p []byte) (int, error) {
 // byte of the record does not fit, one in the middle, or only the last.
 func TestRecordOnFullDisk(t *testing.T) {
 	for _, room := range []int{0, 100 << 10, len(record(t, Options{})) - 1} {
-		if _, err := parse(t, recordScenario).Run(context.Background(), Options{Record: &fullDisk{room}}); !errors.Is(err, errFull) {
+		if _, err := Run(context.Background(), parse(t, recordScenario), Options{Record: &fullDisk{room}}); !errors.Is(err, errFull) {
 			t.Errorf("room for %d bytes: error = %v", room, err)
 		}
 	}

@@ -3,6 +3,8 @@ package netsim
 import (
 	"errors"
 	"testing"
+
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 func TestSimulatorRefusesWhatNeedsWholeNodes(t *testing.T) {
@@ -12,11 +14,11 @@ func TestSimulatorRefusesWhatNeedsWholeNodes(t *testing.T) {
 		"faults[0].restart":     "faults: [{at: 1s, restart: 50%}]",
 		"seed_host.connections": "seed_host: {connections: 5}",
 	} {
-		s, err := Parse("x.yaml", []byte(least+text))
+		s, err := spec.Parse("x.yaml", []byte(least+text))
 		if err == nil {
-			_, err = s.Run(t.Context(), Options{})
+			_, err = Run(t.Context(), s, Options{})
 		}
-		var bad *Error
+		var bad *spec.Error
 		if !errors.As(err, &bad) || bad.Field != field || bad.Line != 4 {
 			t.Errorf("%s: error = %v, want one about that field in line 4", field, err)
 		}

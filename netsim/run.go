@@ -45,22 +45,22 @@ type Options struct {
 	RecordNodes []string
 }
 
-// Run simulates the scenario. It fails when ctx ends, with a *StalledError if the run stopped
+// Run simulates a scenario. It fails when ctx ends, with a *report.StalledError if the run stopped
 // before all pulls had ended, or with an *InvariantError if a node broke a rule. It returns the
 // result so far together with the error.
-func (s *Scenario) Run(ctx context.Context, opts Options) (*Result, error) {
-	if err := s.checkSimulated(); err != nil {
+func Run(ctx context.Context, s *spec.Scenario, opts Options) (*report.Result, error) {
+	if err := checkSimulated(s); err != nil {
 		return nil, err
 	}
 	began := time.Now()
-	one := *s.spec()
+	one := *s
 	if opts.Seed != 0 {
 		one.Seed = opts.Seed
 	}
 	if one.Pull.Manifest {
 		one.Layers = withManifest(one.Layers)
 	}
-	var r *Result
+	var r *report.Result
 	var err error
 	switch system := opts.System; {
 	case system == "" || system == "meshd":
@@ -83,14 +83,14 @@ func (s *Scenario) Run(ctx context.Context, opts Options) (*Result, error) {
 }
 
 // checkSimulated refuses the fields that only whole nodes can run.
-func (s *Scenario) checkSimulated() error {
+func checkSimulated(s *spec.Scenario) error {
 	const hint = "it needs whole nodes (make sim-whole)"
 	if s.Pull.Own {
-		return s.Refuse("pull.own", "the simulator has one image: %s", hint)
+		return s.FieldError("pull.own", "the simulator has one image: %s", hint)
 	}
 	for i, f := range s.Faults {
 		if f.Restart > 0 {
-			return s.Refuse(fmt.Sprintf("faults[%d].restart", i), "simulated nodes do not start again: %s", hint)
+			return s.FieldError(fmt.Sprintf("faults[%d].restart", i), "simulated nodes do not start again: %s", hint)
 		}
 	}
 	return nil

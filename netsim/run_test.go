@@ -3,18 +3,21 @@ package netsim
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"math"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
-func parse(t testing.TB, text string) *Scenario {
+func parse(t testing.TB, text string) *spec.Scenario {
 	t.Helper()
-	s, err := Parse("test.yaml", []byte("name: test\n"+text))
+	s, err := spec.Parse("test.yaml", []byte("name: test\n"+text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,16 +27,16 @@ func parse(t testing.TB, text string) *Scenario {
 // testWorld returns the world of a scenario before its run.
 func testWorld(t testing.TB, text string) *world {
 	t.Helper()
-	w, err := newWorld(parse(t, text).spec())
+	w, err := newWorld(parse(t, text))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return w
 }
 
-func mustRun(t testing.TB, text string, opts Options) *Result {
+func mustRun(t testing.TB, text string, opts Options) *report.Result {
 	t.Helper()
-	r, err := parse(t, text).Run(context.Background(), opts)
+	r, err := Run(context.Background(), parse(t, text), opts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +45,7 @@ func mustRun(t testing.TB, text string, opts Options) *Result {
 
 // checkHealthy checks the costs of a healthy mesh: each byte leaves the registry once, and nobody
 // fails.
-func checkHealthy(t *testing.T, r *Result, hosts int, zones float64) {
+func checkHealthy(t *testing.T, r *report.Result, hosts int, zones float64) {
 	t.Helper()
 	if r.Completed != hosts || r.Failed != 0 || r.WrongBytes != 0 {
 		t.Errorf("%d of %d hosts completed, %d failed, %d wrong bytes", r.Completed, hosts, r.Failed, r.WrongBytes)
@@ -77,7 +80,7 @@ func TestZones(t *testing.T) {
 	}
 	var sum float64
 	for _, v := range r.Series["origin"] {
-		sum += v * BinS
+		sum += v * report.BinS
 	}
 	if math.Abs(sum-float64(r.Bytes)) > 1 {
 		t.Errorf("the series has %v bytes from the origin, the image is %d", sum, r.Bytes)
@@ -112,7 +115,7 @@ liars: [{share: 5%, how: corrupt}]
 	out := func(opts Options) string {
 		r := mustRun(t, text, opts)
 		var b bytes.Buffer
-		if err := r.JSON(&b); err != nil {
+		if err := json.NewEncoder(&b).Encode(r); err != nil {
 			t.Fatal(err)
 		}
 		return b.String()
@@ -186,8 +189,8 @@ func TestArrivals(t *testing.T) {
 // A run that cannot finish ends with an error that names the waiting hosts.
 func TestStalledRunNamesWaitingHosts(t *testing.T) {
 	s := parse(t, "zones: [{name: a, hosts: 3, seeds: 1}]\nlayers: [{size: 64MiB}]\nfaults: [{at: 200ms, stop: 100%}]\n")
-	r, err := s.Run(context.Background(), Options{})
-	var stalled *StalledError
+	r, err := Run(context.Background(), s, Options{})
+	var stalled *report.StalledError
 	if !errors.As(err, &stalled) {
 		t.Fatalf("error = %v, want a StalledError", err)
 	}
@@ -211,8 +214,8 @@ func TestImpossibleRunsStop(t *testing.T) {
 		{"short time limit", "limit: 300ms\n", "the time limit is reached"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r, err := parse(t, mesh+tc.text).Run(context.Background(), Options{})
-			var stalled *StalledError
+			r, err := Run(context.Background(), parse(t, mesh+tc.text), Options{})
+			var stalled *report.StalledError
 			if !errors.As(err, &stalled) || !strings.Contains(err.Error(), tc.says) || stalled.At > 3*time.Minute {
 				t.Fatalf("error = %v", err)
 			}
@@ -242,14 +245,14 @@ func TestClientsRetry(t *testing.T) {
 func TestCancel(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, err := parse(t, "zones: [{name: a, hosts: 2}]\nlayers: [{size: 1MiB}]").Run(ctx, Options{}); !errors.Is(err, context.Canceled) {
+	if _, err := Run(ctx, parse(t, "zones: [{name: a, hosts: 2}]\nlayers: [{size: 1MiB}]"), Options{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("error = %v", err)
 	}
 }
 
 func TestUnknownSystemIsRefused(t *testing.T) {
 	s := parse(t, "zones: [{name: a, hosts: 4}]\nlayers: [{size: 1MB}]\n")
-	if _, err := s.Run(context.Background(), Options{System: "spegel"}); err == nil {
+	if _, err := Run(context.Background(), s, Options{System: "spegel"}); err == nil {
 		t.Error("an unknown system was accepted")
 	}
 }
@@ -257,10 +260,10 @@ func TestUnknownSystemIsRefused(t *testing.T) {
 func TestTableAndPlot(t *testing.T) {
 	r := mustRun(t, "zones: [{name: a, hosts: 3, seeds: 1}]\nlayers: [{size: 16MiB}]", Options{})
 	var b bytes.Buffer
-	if err := r.WriteTable(&b); err != nil || !strings.Contains(b.String(), "last/bound") {
+	if err := report.WriteTable(&b, r); err != nil || !strings.Contains(b.String(), "last/bound") {
 		t.Errorf("table %q, error %v", b.String(), err)
 	}
-	if err := r.Plot(t.TempDir()); err != nil {
+	if err := report.Plot(t.TempDir(), r); err != nil {
 		t.Error(err)
 	}
 }

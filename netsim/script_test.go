@@ -4,15 +4,18 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/meshd-project/meshd/netsim/spec"
+	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
-func script(t *testing.T, text string) (*Scenario, *Script) {
+func script(t *testing.T, text string) (*spec.Scenario, *vnet.Script) {
 	t.Helper()
-	s, err := Parse("x.yaml", []byte("name: x\nlayers: [{size: 1MiB}]\n"+text))
+	s, err := spec.Parse("x.yaml", []byte("name: x\nlayers: [{size: 1MiB}]\n"+text))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s, s.Script()
+	return s, vnet.NewScript(s)
 }
 
 // A script says which nodes faults hit and when. The same scenario gives the same script.
@@ -31,25 +34,25 @@ faults:
 	if _, again := script(t, text); !reflect.DeepEqual(p, again) {
 		t.Error("two scripts of one scenario differ")
 	}
-	harms := map[Harm]int{}
+	harms := map[vnet.Harm]int{}
 	for _, k := range p.Strikes {
 		harms[k.Harm]++
 		switch k.Harm {
-		case HarmKill:
+		case vnet.HarmKill:
 			if k.At < 2*time.Second || k.At > 3*time.Second || p.Nodes[k.Node].Seed || !k.Silent || k.Fault != 0 {
 				t.Errorf("kill: %+v", k)
 			}
-		case HarmStop:
+		case vnet.HarmStop:
 			if k.At != 3*time.Second || !p.Nodes[k.Node].Seed || k.For != 4*time.Second {
 				t.Errorf("stop: %+v", k)
 			}
-		case HarmCut:
+		case vnet.HarmCut:
 			if k.At != time.Second || k.Zone != 1 {
 				t.Errorf("cut: %+v", k)
 			}
 		}
 	}
-	if want := map[Harm]int{HarmKill: 3, HarmStop: 1, HarmCut: 1, HarmOrigin: 1}; !reflect.DeepEqual(harms, want) {
+	if want := map[vnet.Harm]int{vnet.HarmKill: 3, vnet.HarmStop: 1, vnet.HarmCut: 1, vnet.HarmOrigin: 1}; !reflect.DeepEqual(harms, want) {
 		t.Errorf("strikes: %v, want %v", harms, want)
 	}
 	slow := 0
@@ -77,7 +80,7 @@ faults:
 func TestMeasuredResult(t *testing.T) {
 	s, p := script(t, "zones: [{name: a, hosts: 2, seeds: 1}, {name: b, hosts: 2}]\n")
 	const none = -1
-	r := s.Result(p, &Measured{
+	m := &Measured{
 		System:      "lab",
 		Took:        []time.Duration{time.Second, 3 * time.Second, none, none, 2 * time.Second},
 		First:       make([]time.Duration, 5),
@@ -87,7 +90,8 @@ func TestMeasuredResult(t *testing.T) {
 		Into:        []int64{300, 120},
 		BySource:    map[string]int64{"zone": 150, "origin": 50},
 		Duplicates:  2,
-	})
+	}
+	r := m.Result(s, p)
 	got := []any{r.Completed, r.Killed, r.Failed, r.MedianS, r.LastS, r.OriginCopies, r.ZoneCopies, r.ZoneCopiesMax, r.Duplicates}
 	if want := []any{3, 1, 0, 2.0, 3.0, 1.01, 1.2, 1.2, 0.01}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -109,7 +113,7 @@ arrivals: [{kind: at_once}, {kind: at_once, seeds: true, at: 9s}]
 		}
 	}
 	for _, system := range Systems {
-		r, err := s.Run(t.Context(), Options{System: system})
+		r, err := Run(t.Context(), s, Options{System: system})
 		if err != nil || r.Completed != 4 || r.IntoZone["b"] < 1 {
 			t.Errorf("%s: %v, %+v", system, err, r)
 		}

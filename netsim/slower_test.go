@@ -4,6 +4,9 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"github.com/meshd-project/meshd/netsim/spec"
+	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
 // On a network that is five times slower everything takes five times as long. The original
@@ -16,7 +19,7 @@ classes: [{share: 20%, host: {up: 1MB/s}}]
 arrivals: [{kind: rolling, over: 10s}, {kind: poisson, share: 20%, rate: 2}]
 faults: [{at: 2s, spread: 1s, kill_hosts: 1}, {at: 1s, cut: b, for: 2s}]
 `)
-	q := s.Slower(5).Script()
+	q := vnet.NewScript(s.Slower(5))
 	near := func(what string, got, want time.Duration) {
 		if math.Abs(float64(got-want)) > float64(time.Microsecond) {
 			t.Errorf("%s: %v, want %v", what, got, want)
@@ -35,7 +38,7 @@ faults: [{at: 2s, spread: 1s, kill_hosts: 1}, {at: 1s, cut: b, for: 2s}]
 		near("strike", q.Strikes[i].At, 5*p.Strikes[i].At)
 		near("its end", q.Strikes[i].For, 5*p.Strikes[i].For)
 	}
-	if again := s.Script(); again.Bound != p.Bound || again.Strikes[0] != p.Strikes[0] {
+	if again := vnet.NewScript(s); again.Bound != p.Bound || again.Strikes[0] != p.Strikes[0] {
 		t.Error("the scenario itself has changed")
 	}
 }
@@ -45,11 +48,11 @@ faults: [{at: 2s, spread: 1s, kill_hosts: 1}, {at: 1s, cut: b, for: 2s}]
 func TestOverhead(t *testing.T) {
 	const text = "zones: [{name: a, hosts: 1}]\nlayers: [{size: 64MiB}]\nhost: {down: 1MB/s}\norigin: {rtt: 1ms}\nname: x\n"
 	last := func(more string) (float64, float64) {
-		s, err := Parse("x.yaml", []byte(text+more))
+		s, err := spec.Parse("x.yaml", []byte(text+more))
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := s.Run(t.Context(), Options{})
+		r, err := Run(t.Context(), s, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

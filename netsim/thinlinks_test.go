@@ -1,6 +1,10 @@
 package netsim
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/meshd-project/meshd/netsim/report"
+)
 
 // On links on which a piece takes half a second, hosts do not lose patience with each other: hardly
 // a byte comes twice, and the registry sends one copy and a piece for each zone.
@@ -9,7 +13,7 @@ func TestThinLinksWasteNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := runs[0].Slower(3).Run(t.Context(), Options{})
+	r, err := Run(t.Context(), runs[0].Slower(3), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +41,7 @@ layers: [{size: 8MB, count: 6}]`, Options{})
 }
 
 // slowest returns the longest pull in a zone, in seconds.
-func slowest(t *testing.T, r *Result, zone string) (took float64) {
+func slowest(t *testing.T, r *report.Result, zone string) (took float64) {
 	t.Helper()
 	for _, h := range r.Hosts {
 		if h.State != "done" {

@@ -3,6 +3,8 @@ package netsim
 import (
 	"strings"
 	"testing"
+
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // The only node that can be reached is in another zone, so what two hosts exchange goes there and
@@ -45,7 +47,7 @@ faults: [{at: 300ms, kill_seeds: 1}]
 }
 
 func TestSomeNodeMustBeReachable(t *testing.T) {
-	_, err := Parse("x.yaml", []byte("name: x\nzones: [{name: a, hosts: 2, unreachable: 100%}]\nlayers: [{size: 1MB}]\n"))
+	_, err := spec.Parse("x.yaml", []byte("name: x\nzones: [{name: a, hosts: 2, unreachable: 100%}]\nlayers: [{size: 1MB}]\n"))
 	if err == nil || !strings.Contains(err.Error(), "zones[0].unreachable") {
 		t.Errorf("error = %v", err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/atomicfile"
 	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // addrPoll is the time between two checks of this host's addresses.
@@ -30,7 +31,7 @@ func (f addrFile) write() (addr string, err error) {
 		return "", err
 	}
 	if err := atomicfile.WriteIfRoom(f.path, []byte(addr+"\n"), 0o644); err != nil {
-		return "", fmt.Errorf("write %s: %w", PeerAddrFile, err)
+		return "", fmt.Errorf("write %s: %w", config.PeerAddrFile, err)
 	}
 	return addr, nil
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/node/admin"
-	"github.com/meshd-project/meshd/node/api"
+	"github.com/meshd-project/meshd/node/admin/api"
 )
 
 // During the start only probes are answered. Any other request waits, and only the API of the

@@ -14,9 +14,12 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/random"
 
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 	"github.com/meshd-project/meshd/node/admin/client"
+	"github.com/meshd-project/meshd/node/admin/fleet"
+	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/seed/keep"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
 // markedImage is an image with the texts that would give it away.
@@ -58,9 +61,9 @@ func launchWithLogin(t *testing.T, reg *origintest.Registry) (*testNode, *client
 		t.Fatal(err)
 	}
 	c.Mirror.DefaultRegistry = "registry.test" // which /v1/doctor contacts
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL, Credentials: login}}
+	c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL, Credentials: login}}
 	n := launch(t, c, nil)
-	root, err := client.New(client.Config{Addr: n.listeners.admin.Addr().String(), OwnToken: n.path(AdminTokenFile)})
+	root, err := client.New(client.Config{Addr: n.listeners.admin.Addr().String(), OwnToken: n.path(config.AdminTokenFile)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +165,7 @@ func TestAdminWithoutTokenShowsOnlyPublicImages(t *testing.T) {
 	eventually(t, "the pins", rootSees("/v1/pins", public.name, private.name))
 	check("after the pull", "/v1/cache")
 
-	var report Fleet
+	var report fleet.Report
 	_, body := get(t, n.adminURL("/v1/fleet"))
 	if err := json.Unmarshal(body, &report); err != nil || len(report.Kept) != 2 || len(report.Hosts) != 1 {
 		t.Fatalf("%v: %s", err, body)

@@ -16,7 +16,7 @@ import (
 // directory.
 func TestAdminTakesBearerTokenWithAndWithoutTLS(t *testing.T) {
 	n := launch(t, testConfig(t, ""), nil)
-	token, err := os.ReadFile(n.path(AdminTokenFile))
+	token, err := os.ReadFile(n.path(config.AdminTokenFile))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,9 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 const settingsFile = "/etc/settings.yaml"
@@ -16,7 +19,7 @@ const settingsFile = "/etc/settings.yaml"
 func launchWithSettingsFile(t *testing.T, url string) *testNode {
 	c := testConfig(t, newKey(t))
 	c.Source.File = settingsFile
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: url}}
+	c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: url}}
 	return launch(t, c, nil)
 }
 
@@ -29,7 +32,7 @@ func TestTextOfARegistryIsNotReworded(t *testing.T) {
 	}))
 	defer registry.Close()
 	n := launchWithSettingsFile(t, registry.URL)
-	token, err := os.ReadFile(n.path(AdminTokenFile))
+	token, err := os.ReadFile(n.path(config.AdminTokenFile))
 	if err != nil {
 		t.Fatal(err)
 	}

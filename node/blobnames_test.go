@@ -11,7 +11,8 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // twoRegistries is a mesh of two nodes, and two registries that can have the same layer.
@@ -33,7 +34,7 @@ func newTwoRegistries(t *testing.T) twoRegistries {
 	key := newKey(t)
 	for i := range 2 {
 		c := testConfig(t, key)
-		c.Origin.Registries = []Registry{{Host: "first.test", URL: s.first.URL}, {Host: "second.test", URL: s.second.URL}}
+		c.Origin.Registries = []origin.Registry{{Host: "first.test", URL: s.first.URL}, {Host: "second.test", URL: s.second.URL}}
 		if i > 0 {
 			c.P2P.Bootstrap = []string{s.nodes[0].peerAddr(t)}
 		}

@@ -9,22 +9,23 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 const (
-	// seedPeersFactor multiplies the limit of peers for a seed, because all hosts connect to it.
-	seedPeersFactor = 8
+	maxPeersOfHost = 1024
+	maxPeersOfSeed = 8 * maxPeersOfHost // all hosts connect to a seed
 
 	capacityInterval = 5 * time.Second  // between two checks of the limits
 	capacityRepeat   = 10 * time.Minute // between two warnings about the same limit
 )
 
 // maxPeers returns how many peers may be connected to the node at the same time.
-func maxPeers(cfg *Config) int {
+func maxPeers(cfg *config.Config) int {
 	if cfg.Seed {
-		return seedPeersFactor * cfg.P2P.MaxPeers
+		return maxPeersOfSeed
 	}
-	return cfg.P2P.MaxPeers
+	return maxPeersOfHost
 }
 
 // capacity is a limited resource of which each connected peer uses some.

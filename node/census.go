@@ -1,6 +1,6 @@
 package node
 
-import "github.com/meshd-project/meshd/node/fleet"
+import "github.com/meshd-project/meshd/node/admin/fleet"
 
 // openCensus makes the part that finds the members of all zones, and answers other nodes that do so.
 func openCensus(id *identity, m *mesh, c *closers) *fleet.Census {

@@ -7,14 +7,15 @@ import (
 
 	"github.com/meshd-project/meshd/internal/fileperm"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/node/bootstrap"
-	"github.com/meshd-project/meshd/node/trust"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/bootstrap"
+	"github.com/meshd-project/meshd/node/mesh/trust"
 )
 
 // fileWarnings returns a warning for each unusable file that a node reads only when it needs it.
 // The node starts all the same, because the file may be repaired by then.
-func fileWarnings(cfg Config) (out []string) {
+func fileWarnings(cfg config.Config) (out []string) {
 	for _, r := range cfg.Origin.Registries {
 		if err := checkCredentials(r); err != nil {
 			out = append(out, fmt.Sprintf("--registry %s: its credentials cannot be used: %v", r.Host, err))

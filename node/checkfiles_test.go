@@ -8,19 +8,22 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 func TestUnusableFilesAreNamed(t *testing.T) {
-	login := func(host string) func(*Config, string) {
-		return func(c *Config, path string) { c.Origin.Registries = []origin.Registry{{Host: host, Credentials: path}} }
+	login := func(host string) func(*config.Config, string) {
+		return func(c *config.Config, path string) {
+			c.Origin.Registries = []origin.Registry{{Host: host, Credentials: path}}
+		}
 	}
 	registry, hub := login("registry.test"), login(oci.ModelHub)
-	members := func(c *Config, path string) { c.P2P.Bootstrap = []string{"127.0.0.1:1", "file:" + path} }
-	allowed := func(c *Config, path string) { c.P2P.AllowPeers = path }
+	members := func(c *config.Config, path string) { c.P2P.Bootstrap = []string{"127.0.0.1:1", "file:" + path} }
+	allowed := func(c *config.Config, path string) { c.P2P.AllowPeers = path }
 	for _, row := range []struct {
 		name string
-		use  func(*Config, string)
+		use  func(*config.Config, string)
 		text string
 		mode fs.FileMode // 0: no file
 		want string      // in the warning; "": none
@@ -49,7 +52,7 @@ func TestUnusableFilesAreNamed(t *testing.T) {
 					t.Fatal("cannot write", path)
 				}
 			}
-			var c Config
+			var c config.Config
 			row.use(&c, path)
 			got := strings.Join(fileWarnings(c), "\n")
 			if !strings.Contains(got, row.want) || strings.Contains(got, path) != (row.want != "") || strings.Contains(got, "hush") {

@@ -13,14 +13,14 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/node/backend"
 	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/seed/copies"
 )
 
 // openCopies makes a host offer its blobs to the seeds of its zone, and a seed take them.
-func openCopies(cfg *Config, m *mesh, take copier, c *closers) *copies.Host {
+func openCopies(cfg *config.Config, m *mesh, take copier, c *closers) *copies.Host {
 	offers := copies.NewHost(m.host, m.copyingSeeds)
 	c.add(offers.Close)
 	if cfg.Seed {

@@ -7,10 +7,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // inDataDir returns the path of a file in the data dir.
-func inDataDir(cfg *Config, name string) string { return filepath.Join(cfg.DataDir, name) }
+func inDataDir(cfg *config.Config, name string) string { return filepath.Join(cfg.DataDir, name) }
 
 // makeDataDir makes the data dir if it does not exist, and keeps other users from writing to it.
 func makeDataDir(dir string) error {

@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/fileperm/permtest"
-	"github.com/meshd-project/meshd/node/zonesource"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/zonesource"
 )
 
 func TestCAIsMadeOnce(t *testing.T) {
@@ -20,7 +21,7 @@ func TestCAIsMadeOnce(t *testing.T) {
 	if _, err := loadCA(dir, now); err != nil {
 		t.Fatal(err)
 	}
-	for name, mode := range map[string]os.FileMode{CAFile: 0o644, CAKeyFile: 0o600} {
+	for name, mode := range map[string]os.FileMode{config.CAFile: 0o644, config.CAKeyFile: 0o600} {
 		info, err := os.Stat(filepath.Join(dir, name))
 		if err != nil {
 			t.Fatal(err)
@@ -29,11 +30,11 @@ func TestCAIsMadeOnce(t *testing.T) {
 			t.Errorf("%s has mode %#o, want %#o", name, info.Mode().Perm(), mode)
 		}
 	}
-	first, _ := os.ReadFile(filepath.Join(dir, CAFile))
+	first, _ := os.ReadFile(filepath.Join(dir, config.CAFile))
 	if _, err := loadCA(dir, now.Add(time.Hour)); err != nil {
 		t.Fatal(err)
 	}
-	if again, _ := os.ReadFile(filepath.Join(dir, CAFile)); !bytes.Equal(first, again) {
+	if again, _ := os.ReadFile(filepath.Join(dir, config.CAFile)); !bytes.Equal(first, again) {
 		t.Error("the second start has another CA")
 	}
 }
@@ -58,11 +59,11 @@ func TestUnusableCA(t *testing.T) {
 			if _, err := loadCA(dir, now); err != nil {
 				t.Fatal(err)
 			}
-			secret, err := os.ReadFile(filepath.Join(dir, CAKeyFile))
+			secret, err := os.ReadFile(filepath.Join(dir, config.CAKeyFile))
 			if err != nil {
 				t.Fatal(err)
 			}
-			row.damage(t, filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile))
+			row.damage(t, filepath.Join(dir, config.CAFile), filepath.Join(dir, config.CAKeyFile))
 			_, err = loadCA(dir, now.Add(row.later))
 			if (err == nil) != (row.want == "") || err != nil && !strings.Contains(err.Error(), row.want) {
 				t.Fatalf("got %v, want %q", err, row.want)
@@ -101,21 +102,21 @@ func TestStartRefusesSecretsOpenToOthers(t *testing.T) {
 	cert, tlsKey := selfSigned(t)
 	for _, row := range []struct {
 		name string
-		file func(c *Config, dir string) (path string)
+		file func(c *config.Config, dir string) (path string)
 	}{
-		{"identity", func(c *Config, dir string) string { return filepath.Join(dir, IdentityFile) }},
-		{"own mesh key", func(c *Config, dir string) string { return filepath.Join(dir, MeshKeyFile) }},
-		{"key of the proxy's CA", func(c *Config, dir string) string { return filepath.Join(dir, CAKeyFile) }},
-		{"own admin token", func(c *Config, dir string) string { return filepath.Join(dir, AdminTokenFile) }},
-		{"mesh key", func(c *Config, dir string) string {
+		{"identity", func(c *config.Config, dir string) string { return filepath.Join(dir, config.IdentityFile) }},
+		{"own mesh key", func(c *config.Config, dir string) string { return filepath.Join(dir, config.MeshKeyFile) }},
+		{"key of the proxy's CA", func(c *config.Config, dir string) string { return filepath.Join(dir, config.CAKeyFile) }},
+		{"own admin token", func(c *config.Config, dir string) string { return filepath.Join(dir, config.AdminTokenFile) }},
+		{"mesh key", func(c *config.Config, dir string) string {
 			c.P2P.MeshKey = copyFile(t, newKey(t), filepath.Join(dir, "given.key"))
 			return c.P2P.MeshKey
 		}},
-		{"admin token", func(c *Config, dir string) string {
-			c.Admin.TokenFile = copyFile(t, filepath.Join(dir, AdminTokenFile), filepath.Join(dir, "given.token"))
+		{"admin token", func(c *config.Config, dir string) string {
+			c.Admin.TokenFile = copyFile(t, filepath.Join(dir, config.AdminTokenFile), filepath.Join(dir, "given.token"))
 			return c.Admin.TokenFile
 		}},
-		{"admin key", func(c *Config, dir string) string {
+		{"admin key", func(c *config.Config, dir string) string {
 			c.Admin.Cert, c.Admin.Key = cert, copyFile(t, tlsKey, filepath.Join(dir, "tls.key"))
 			return c.Admin.Key
 		}},
@@ -183,7 +184,7 @@ func TestStartRefusesPipes(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	starting := func(edit func(*Config)) func() error {
+	starting := func(edit func(*config.Config)) func() error {
 		return func() error {
 			c := testConfig(t, "")
 			edit(&c)
@@ -195,9 +196,9 @@ func TestStartRefusesPipes(t *testing.T) {
 		}
 	}
 	for name, read := range map[string]func() error{
-		"mesh key":   starting(func(c *Config) { c.P2P.MeshKey = pipe }),
-		"operator":   starting(func(c *Config) { c.P2P.OperatorPublic = pipe }),
-		"allow list": starting(func(c *Config) { c.P2P.AllowPeers = pipe }),
+		"mesh key":   starting(func(c *config.Config) { c.P2P.MeshKey = pipe }),
+		"operator":   starting(func(c *config.Config) { c.P2P.OperatorPublic = pipe }),
+		"allow list": starting(func(c *config.Config) { c.P2P.AllowPeers = pipe }),
 		"zone":       func() error { _, err := zonesource.Ask(t.Context(), "file:"+pipe); return err },
 	} {
 		done := make(chan error, 1)

@@ -8,7 +8,8 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/exchange/store"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // secret is the Authorization header that the registry requires for the repositories in team/.
@@ -52,7 +53,7 @@ func TestPrivateBlobs(t *testing.T) {
 		next.ServeHTTP(w, q)
 	})
 	c := testConfig(t, "")
-	c.Origin.Registries = []Registry{{Host: "good.test", URL: guarded.URL}, {Host: "evil.test", URL: evil.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "good.test", URL: guarded.URL}, {Host: "evil.test", URL: evil.URL}}
 	n := launch(t, c, nil)
 	url := func(host, repo string) string {
 		return n.mirrorURL("/v2/" + repo + "/blobs/" + d.String() + "?ns=" + host)

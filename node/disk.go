@@ -27,7 +27,7 @@ type disk struct {
 }
 
 // openDisk opens the store and the bucket, and migrates them with the records of the last run.
-func openDisk(cfg *Config, last *savedTags, c *closers) (*disk, error) {
+func openDisk(cfg *config.Config, last *savedTags, c *closers) (*disk, error) {
 	migration := newMigration(cfg, last)
 	s, err := openStore(cfg, migration.ForStore())
 	if err != nil {
@@ -48,12 +48,12 @@ func (d *disk) has(name digest.Digest) bool {
 	return err == nil && info.Complete
 }
 
-func openStore(cfg *Config, migration store.Migration) (*store.Store, error) {
+func openStore(cfg *config.Config, migration store.Migration) (*store.Store, error) {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(cfg.DataDir, &disk); err != nil && cfg.Store.MinFreeShare > 0 {
 		return nil, fmt.Errorf("--min-free: %s: %w", cfg.DataDir, err)
 	}
-	c := storeConfig(cfg.Store, inDataDir(cfg, BlobDir), int64(disk.Blocks)*int64(disk.Bsize))
+	c := storeConfig(cfg.Store, inDataDir(cfg, config.BlobDir), int64(disk.Blocks)*int64(disk.Bsize))
 	c.Migration = migration
 	c.PinsCopy = inDataDir(cfg, config.PinsFile)
 	c.OwnDisk = hasOwnDisk(os.DirFS("/"), cfg.DataDir)
@@ -88,7 +88,7 @@ func storeConfig(c config.Store, dir string, diskSize int64) store.Config {
 
 // openBucket prepares the bucket of a seed that has one. It sends no request to the bucket, which
 // may be unavailable.
-func openBucket(cfg *Config, s *store.Store, mayUseBare func(digest.Digest) bool, c *closers) (*storage.Tier, error) {
+func openBucket(cfg *config.Config, s *store.Store, mayUseBare func(digest.Digest) bool, c *closers) (*storage.Tier, error) {
 	if cfg.Store.SeedStorage == "" {
 		return nil, nil
 	}

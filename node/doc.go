@@ -1,7 +1,16 @@
-// Package node is the composition root of meshd: it builds the parts of a node from one Config,
-// connects them, runs them, and stops them in order. Run is all that a program needs. exports.go
-// gathers the types by which programs configure a node and read its admin API. CheckConfig
+// Package node is the composition root of meshd: it builds the parts of a node from one config.Config,
+// connects them, runs them, and stops them in order. Run is all that a program needs. CheckConfig
 // (checkconfig.go, checkfiles.go) makes all parts and runs none.
+//
+// # The packages below it
+//
+//	config      the settings, and the files of the data directory
+//	backend     gives mirror and seed the exchange and the store, and the exchange its origins
+//	mesh/       who is in the mesh, and how to reach them
+//	admin/      the admin API and what it shows: status, pulls, doctor, fleet, metrics, the page
+//	hostimages  shares the images that containerd has pulled without meshd
+//	migrate     gives the blobs of earlier formats their names
+//	systemd     notifications, and the sockets that outlive a restart
 //
 // # The parts
 //
@@ -47,30 +56,30 @@
 //
 // # How the packages are connected
 //
-//	port     -> mirror/hub, mirror/gateway, mirror/proxy, mirror/ollama, mirror
-//	                              each request of a client, to the first that matches (clientKinds)
-//	mirror/proxy -> port          pulls, as requests to the mirror
-//	         -> seed/origin       other requests to registries
-//	mirror, mirror/hub -> mirror/names           what a name means, and who may have it
-//	mirror/hub, mirror/gateway -> mirror/files   the version of a file, and its name in the mesh
-//	mirror, mirror/files -> mirror/content       the bytes, from the exchange or the origin
-//	mirror/names -> seed/origin   requests to registries
-//	         -> node/tags         what trusted nodes know
-//	         -> mirror/backend    manifests, pins, and which blobs the mesh has
-//	seed/preheat -> mirror/backend   the resolver and the exchange, without a waiting client
-//	exchange -> seed/storage      blobs from the bucket, if there is one
-//	         -> seed/origin, mirror/files   blobs and files from their origins (backend.Origin)
-//	         -> dht, dht/gossip   providers of a digest
-//	         -> seed/copies       blobs for the zone's seed to keep (copies.go)
-//	seed/origin -> seed/tunnel    connections through a seed (seedTunnel)
-//	         -> node/logins       turns for logins (lateLoginTurns)
-//	seed/harbor, seed/notify -> seed/preheat   jobs for Harbor and for pushed images
-//	gossip   -> topology          members, as they describe themselves
-//	topology -> exchange          members that are reachable, with RTT and data address
-//	reach    -> node/p2p, gossip  whether members can dial this node, and where (mesh.go)
+//	port -> mirror/hub, mirror/gateway, mirror/proxy, mirror/ollama, mirror
+//	                                            each request, to the first that matches (clientKinds)
+//	mirror/proxy  -> port                       pulls, as requests to the mirror
+//	              -> mirror/origin              other requests to registries
+//	mirror, mirror/hub -> mirror/names          what a name means, and who may have it
+//	mirror/hub, mirror/gateway -> mirror/files  the version of a file, and its name in the mesh
+//	mirror, mirror/files -> mirror/content      the bytes, from the exchange or the origin
+//	mirror/names  -> mirror/origin              requests to registries
+//	              -> mirror/names/tags          what trusted nodes know
+//	              -> node/backend               manifests, pins, and which blobs the mesh has
+//	seed/preheat  -> node/backend               the resolver and the exchange, without a client
+//	exchange      -> seed/storage               blobs from the bucket, if there is one
+//	              -> node/backend               blobs and files from their origins
+//	              -> dht, dht/gossip            providers of a digest
+//	              -> seed/copies                blobs for the zone's seed to keep (copies.go)
+//	mirror/origin -> seed/tunnel                connections through a seed (seedTunnel)
+//	              -> mirror/origin/logins       turns for logins (lateLoginTurns)
+//	seed/harbor, seed/notify -> seed/preheat    jobs for Harbor and for pushed images
+//	dht/gossip    -> mesh/topology              members, as they describe themselves
+//	mesh/topology -> exchange                   members that are reachable, with RTT and address
+//	mesh/reach    -> mesh/p2p, dht/gossip       whether members can dial this node (mesh.go)
 //
-// An arrow is a call, and not always an import. Where imports_test.go forbids the import, the
-// caller declares an interface or a function, and this package supplies it.
+// An arrow is a call, and not always an import. Where it runs to a higher floor
+// (imports_test.go), the caller declares an interface or a function, and this package supplies it.
 //
 // # Restart within the process
 //

@@ -13,6 +13,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/mirror/gateway"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 // completeBlobs returns how many blobs are complete on the node's disk.
@@ -134,7 +135,7 @@ func TestClientWithAWrongStartCannotResume(t *testing.T) {
 		_, _ = w.Write(wrong[2<<20:])
 	})
 	c := testConfig(t, newKey(t))
-	c.Files.Gateway = []FileHost{s.host(t)}
+	c.Files.Gateway = []file.Host{s.host(t)}
 	n := launch(t, c, nil)
 	first, err := http.Get(n.mirrorURL("/mesh/" + s.URL + "/f"))
 	close(started)

@@ -6,8 +6,8 @@ import (
 
 	"github.com/meshd-project/meshd/internal/renewed"
 	"github.com/meshd-project/meshd/mirror/files"
-	"github.com/meshd-project/meshd/seed/origin"
-	"github.com/meshd-project/meshd/seed/route"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/route"
 )
 
 // filesConfig returns how to reach file servers and the hub.

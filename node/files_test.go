@@ -20,7 +20,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/meshd-project/meshd/mirror/gateway"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // fileSite serves one file under every path, with the ETag "v1", and counts the bytes that it
@@ -46,7 +48,7 @@ func newFileSite(t *testing.T, size int) *fileSite {
 
 func (s *fileSite) setTag(tag string) { s.etag.Store(&tag) }
 
-func (s *fileSite) host(t *testing.T) FileHost {
+func (s *fileSite) host(t *testing.T) file.Host {
 	t.Helper()
 	h, err := file.ParseHost(strings.TrimPrefix(s.URL, "http://"))
 	if err != nil {
@@ -126,10 +128,10 @@ func (n *testNode) getFile(t testing.TB, method, url string, headers ...string) 
 func startFileMesh(t *testing.T, s *fileSite, useSeed bool) (seed, a, b *testNode) {
 	t.Helper()
 	key := newKey(t)
-	conf := func(seed bool) Config {
+	conf := func(seed bool) config.Config {
 		c := testConfig(t, key)
 		c.Zone, c.Seed = "east", seed
-		c.Files.Gateway = []FileHost{s.host(t)}
+		c.Files.Gateway = []file.Host{s.host(t)}
 		if seed || useSeed {
 			c.Files.Allow = c.Files.Gateway
 		}
@@ -300,11 +302,11 @@ func TestFilesThroughMesh(t *testing.T) {
 	})
 
 	t.Run("admin", func(t *testing.T) {
-		token, err := os.ReadFile(a.path(AdminTokenFile))
+		token, err := os.ReadFile(a.path(config.AdminTokenFile))
 		if err != nil {
 			t.Fatal(err)
 		}
-		q, _ := json.Marshal(FileRequest{URL: s.URL + "/a.tar"})
+		q, _ := json.Marshal(api.FileRequest{URL: s.URL + "/a.tar"})
 		req, _ := http.NewRequest(http.MethodPost, a.adminURL("/v1/files"), bytes.NewReader(q))
 		req.Header.Set("Content-Type", "application/json")
 		req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))

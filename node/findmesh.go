@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/node/topology"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/topology"
 )
 
 // patience is the longest time for which clients wait in all because the node has just started.
@@ -74,7 +75,7 @@ func (m *mesh) canFindMembers() bool {
 	if m.cfg.P2P.MeshKey == "" {
 		return false
 	}
-	_, err := os.Stat(inDataDir(m.cfg, PeersFile))
+	_, err := os.Stat(inDataDir(m.cfg, config.PeersFile))
 	return len(m.cfg.P2P.Bootstrap) > 0 || err == nil
 }
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshd-project/meshd/node/topology"
+	"github.com/meshd-project/meshd/node/mesh/topology"
 )
 
 func TestWaitForMembers(t *testing.T) {

@@ -9,9 +9,12 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/v1/random"
 
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 	"github.com/meshd-project/meshd/node/admin/client"
-	"github.com/meshd-project/meshd/node/topology"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/node/admin/fleet"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/topology"
 )
 
 // Any host tells how all others are, and which have an image.
@@ -19,13 +22,13 @@ func TestFleetFromAnyHost(t *testing.T) {
 	t.Parallel()
 	reg := origintest.Start(t)
 	key := newKey(t)
-	config := func(zone string, bootstrap ...string) Config {
+	configIn := func(zone string, bootstrap ...string) config.Config {
 		c := testConfig(t, key)
-		c.Zone, c.Version, c.P2P.Bootstrap, c.Origin.Registries = zone, "v-"+zone, bootstrap, []Registry{{Host: "registry.test", URL: reg.URL}}
+		c.Zone, c.Version, c.P2P.Bootstrap, c.Origin.Registries = zone, "v-"+zone, bootstrap, []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 		return c
 	}
-	a := launch(t, config("east"), nil)
-	b := launch(t, config("west", a.peerAddr(t)), nil)
+	a := launch(t, configIn("east"), nil)
+	b := launch(t, configIn("west", a.peerAddr(t)), nil)
 	img, err := random.Image(2<<20, 1)
 	if err != nil {
 		t.Fatal(err)
@@ -43,11 +46,11 @@ func TestFleetFromAnyHost(t *testing.T) {
 	if code, body := get(t, a.adminURL("/v1/fleet?image=registry.test/team/other:v1")); code != http.StatusForbidden {
 		t.Errorf("without the token, an image unknown here: status %d: %s", code, body)
 	}
-	c, err := client.New(client.Config{Addr: a.listeners.admin.Addr().String(), OwnToken: a.path(AdminTokenFile)})
+	c, err := client.New(client.Config{Addr: a.listeners.admin.Addr().String(), OwnToken: a.path(config.AdminTokenFile)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	ask := func(query string) (r Fleet) {
+	ask := func(query string) (r fleet.Report) {
 		t.Helper()
 		text, err := c.Get(t.Context(), "/v1/fleet"+query)
 		if err == nil {
@@ -95,7 +98,7 @@ func TestFleetAsksHostsThatOnlyTheirZoneKnows(t *testing.T) {
 		}
 	})
 	eventually(t, "six hosts without trouble", func() bool {
-		var r Fleet
+		var r fleet.Report
 		_, body := get(t, east.adminURL("/v1/fleet"))
 		return json.Unmarshal(body, &r) == nil && r.Answered == 6 && len(r.IncompleteZones) == 0 && !r.Hosts[0].Troubled()
 	})

@@ -3,14 +3,14 @@ package node
 import (
 	"os"
 
-	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/mirror/names/grants"
+	"github.com/meshd-project/meshd/mirror/names/tags"
 	"github.com/meshd-project/meshd/node/config"
-	"github.com/meshd-project/meshd/node/tags"
 )
 
 // grantsConfig says where the mirror saves its grants: which credentials the registries have
 // accepted or refused.
-func grantsConfig(cfg *Config, id *identity) grants.Config {
+func grantsConfig(cfg *config.Config, id *identity) grants.Config {
 	file := grants.File(inDataDir(cfg, config.GrantsFile))
 	wanted := cfg.Mirror.StalePrivate > 0
 	if !wanted || !lastRunSavedGrants(cfg) {
@@ -27,8 +27,8 @@ func grantsConfig(cfg *Config, id *identity) grants.Config {
 
 // lastRunSavedGrants reports whether the last run has kept the grants file up to date. An earlier
 // release has not, because it saves no refusals.
-func lastRunSavedGrants(cfg *Config) bool {
-	f, err := os.Open(inDataDir(cfg, TagsFile))
+func lastRunSavedGrants(cfg *config.Config) bool {
+	f, err := os.Open(inDataDir(cfg, config.TagsFile))
 	if err != nil {
 		return false
 	}

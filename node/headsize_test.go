@@ -7,7 +7,8 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // TestHeadSizeIsAHint: a client gets the whole blob even if the response to HEAD had a wrong
@@ -16,7 +17,7 @@ func TestHeadSizeIsAHint(t *testing.T) {
 	reg := origintest.Start(t)
 	reg.RequireLogin("team/", secret)
 	c := testConfig(t, "")
-	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
 	for _, repository := range []string{"open/app", "team/app"} {
 		for i, size := range []int{70, 1 << 20, 5_000_000} { // the blobs have 3 MB

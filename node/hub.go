@@ -9,12 +9,13 @@ import (
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/files"
-	"github.com/meshd-project/meshd/seed/origin"
-	"github.com/meshd-project/meshd/seed/route"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/route"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // hubRegistry returns what --registry says about the hub.
-func hubRegistry(cfg *Config) origin.Registry {
+func hubRegistry(cfg *config.Config) origin.Registry {
 	for _, r := range cfg.Origin.Registries {
 		if strings.EqualFold(r.Host, oci.ModelHub) {
 			return r
@@ -51,7 +52,7 @@ func hubConfig(r origin.Registry, proxies *route.Proxies, authorities func() *x5
 
 // hubAuthorization returns the header with the operator's own token for the hub, "" if there is none. It
 // is for preheats and pins, never for clients.
-func hubAuthorization(cfg *Config) (string, error) {
+func hubAuthorization(cfg *config.Config) (string, error) {
 	path := hubRegistry(cfg).Credentials
 	if path == "" {
 		return "", nil

@@ -15,6 +15,8 @@ import (
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -34,9 +36,9 @@ func newHub(t *testing.T) (h *hubtest.Hub, commit string, files map[string][]byt
 }
 
 // hubConfigFor returns the configuration of a node that uses the hub h.
-func hubConfigFor(t *testing.T, h *hubtest.Hub, key string) Config {
+func hubConfigFor(t *testing.T, h *hubtest.Hub, key string) config.Config {
 	c := testConfig(t, key)
-	c.Origin.Registries = []Registry{{Host: oci.ModelHub, URL: h.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: oci.ModelHub, URL: h.URL}}
 	return c
 }
 

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 // rangeFrom requests the rest of a file from byte off on, or its last bytes if off is negative, and compares
@@ -57,7 +59,7 @@ func TestRangeBeginsWhereItBegins(t *testing.T) {
 	}))
 	t.Cleanup(plain.Close)
 	c := hubConfigFor(t, h, "")
-	c.Files.Gateway = []FileHost{(&fileSite{Server: plain}).host(t)}
+	c.Files.Gateway = []file.Host{(&fileSite{Server: plain}).host(t)}
 	n := launch(t, c, nil)
 	for _, path := range []string{"/hf/Org/Model/resolve/" + commit + "/weights/model.safetensors", "/mesh/" + plain.URL + "/x"} {
 		n.rangeFrom(t, path, -64<<10, weights)

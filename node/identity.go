@@ -17,9 +17,10 @@ import (
 	"github.com/meshd-project/meshd/internal/fileperm"
 	"github.com/meshd-project/meshd/internal/renewed"
 	"github.com/meshd-project/meshd/mirror/proxy"
-	"github.com/meshd-project/meshd/node/evidence"
-	"github.com/meshd-project/meshd/node/p2p"
-	"github.com/meshd-project/meshd/node/trust"
+	"github.com/meshd-project/meshd/node/admin/evidence"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
+	"github.com/meshd-project/meshd/node/mesh/trust"
 )
 
 // identity says who this node is, and which peers it trusts.
@@ -36,16 +37,16 @@ type identity struct {
 
 // openIdentity reads the node's key, its mesh key and the proxy's certificate authority. It makes
 // those that do not exist yet, as on the first start. Then it reads who may be a member.
-func openIdentity(cfg *Config, now time.Time) (*identity, error) {
+func openIdentity(cfg *config.Config, now time.Time) (*identity, error) {
 	if err := makeDataDir(cfg.DataDir); err != nil {
 		return nil, err
 	}
-	_, missing := os.Stat(inDataDir(cfg, IdentityFile))
-	key, err := p2p.LoadIdentity(inDataDir(cfg, IdentityFile))
+	_, missing := os.Stat(inDataDir(cfg, config.IdentityFile))
+	key, err := p2p.LoadIdentity(inDataDir(cfg, config.IdentityFile))
 	if err != nil {
 		return nil, explainDataDir(cfg.DataDir, err)
 	}
-	copied := checkMachine(inDataDir(cfg, MachineFile), missing == nil)
+	copied := checkMachine(inDataDir(cfg, config.MachineFile), missing == nil)
 	meshKeys, err := openMeshKeys(cfg)
 	if err != nil {
 		return nil, err
@@ -64,19 +65,19 @@ func openIdentity(cfg *Config, now time.Time) (*identity, error) {
 	}
 	return &identity{
 		key: key, copied: copied, meshKeys: meshKeys, ca: ca,
-		gate: gate, allowed: allowed, evidence: evidence.In(inDataDir(cfg, EvidenceDir)),
+		gate: gate, allowed: allowed, evidence: evidence.In(inDataDir(cfg, config.EvidenceDir)),
 	}, nil
 }
 
 // openMeshKeys returns the keys of --mesh-key, or else the node's own key.
-func openMeshKeys(cfg *Config) (*p2p.Keyring, error) {
+func openMeshKeys(cfg *config.Config) (*p2p.Keyring, error) {
 	if cfg.P2P.MeshKey != "" {
 		return p2p.OpenKeyring(cfg.P2P.MeshKey)
 	}
 	if len(cfg.P2P.Bootstrap) > 0 {
 		log.Warnw("--bootstrap without --mesh-key: this node uses a key of its own and cannot join a mesh")
 	}
-	return p2p.OpenOwnKeyring(inDataDir(cfg, MeshKeyFile))
+	return p2p.OpenOwnKeyring(inDataDir(cfg, config.MeshKeyFile))
 }
 
 // These are the purposes of the keys that derivedKey derives from the node's key.
@@ -98,7 +99,7 @@ func (id *identity) derivedKey(purpose string) []byte {
 // loadCA reads the proxy's certificate authority from the data dir, or makes one there on the
 // first start.
 func loadCA(dir string, now time.Time) (*proxy.CA, error) {
-	certPath, keyPath := filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile)
+	certPath, keyPath := filepath.Join(dir, config.CAFile), filepath.Join(dir, config.CAKeyFile)
 	cert, certErr := os.ReadFile(certPath)
 	if errors.Is(certErr, fs.ErrNotExist) { // there may be a key, left by an interrupted start
 		return newCA(certPath, keyPath, now)

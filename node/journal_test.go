@@ -15,7 +15,8 @@ import (
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/node/tags"
+	"github.com/meshd-project/meshd/mirror/names/tags"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // However many tags a file has, a change writes about two lines: its own, and its share of writing
@@ -26,8 +27,8 @@ func TestJournalFileWritesLittleForAChange(t *testing.T) {
 	next := func(n int) {
 		for range n {
 			name := names.TagName(oci.Ref{Registry: "h.example", Repository: "app"}, fmt.Sprintf("%06d", len(all)))
-			m := names.Means(names.Target{Digest: digest.FromString(name.Tag)}, time.Unix(int64(len(all)), 0).UTC(), true)
-			all = append(all, names.Record{Name: name, Key: name.Key(), Meaning: m})
+			m := names.NewResolution(names.Target{Digest: digest.FromString(name.Tag)}, time.Unix(int64(len(all)), 0).UTC(), true)
+			all = append(all, names.Record{Name: name, Key: name.Key(), Resolution: m})
 		}
 	}
 	next(count)
@@ -38,7 +39,7 @@ func TestJournalFileWritesLittleForAChange(t *testing.T) {
 		return saved.Records
 	}
 	file, _, _ := tags.ReadFile(strings.NewReader(""), make([]byte, 32), func() names.Saved { return names.Saved{Records: current()} })
-	f := journalFile{path: filepath.Join(t.TempDir(), TagsFile), content: file}
+	f := journalFile{path: filepath.Join(t.TempDir(), config.TagsFile), content: file}
 	f.rewrite()
 	whole, rewrites := f.whole, 0
 	for i := range rounds {

@@ -10,8 +10,8 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
-	"github.com/meshd-project/meshd/node/api"
-	"github.com/meshd-project/meshd/node/logins"
+	"github.com/meshd-project/meshd/mirror/origin/logins"
+	"github.com/meshd-project/meshd/node/admin/api"
 )
 
 // lateParts lists the parts that are used by parts made before them. takeOver sets them when the

@@ -13,8 +13,9 @@ import (
 
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/node/logins"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/logins"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 const (
@@ -26,7 +27,7 @@ const (
 
 // openLoginTurns makes this node count the failed logins of the nodes that trust it. It returns
 // the part with which this node asks for turns for its own logins.
-func openLoginTurns(cfg *Config, m *mesh, c *closers) *logins.Turns {
+func openLoginTurns(cfg *config.Config, m *mesh, c *closers) *logins.Turns {
 	trusted := tagPeers{cfg.Mirror.TagPeers, m}
 	counter := logins.NewCounter(func(ctx context.Context, id peer.ID) bool {
 		return id == m.host.ID() || len(trusted.among(ctx, []peer.AddrInfo{{ID: id}})) > 0

@@ -21,8 +21,11 @@ import (
 	madns "github.com/multiformats/go-multiaddr-dns"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
-	"github.com/meshd-project/meshd/node/p2p"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 // fakeDNS resolves meshd.test to loopback.
@@ -149,7 +152,7 @@ func TestMeshOfZones(t *testing.T) {
 			return true
 		})
 	}
-	var st Status
+	var st api.Status
 	code, body := get(t, nodes[4].adminURL("/v1/status"))
 	if err := json.Unmarshal(body, &st); code != 200 || err != nil || st.Peers != 5 || st.Zone != "west" || st.Seed {
 		t.Errorf("status %d: %s", code, body)
@@ -208,7 +211,7 @@ func TestNodeWithoutMeshKeyKeepsToItsHost(t *testing.T) {
 	if host, _, _ := net.SplitHostPort(a.listeners.data.Addr().String()); host != "127.0.0.1" {
 		t.Errorf("the data port listens on %s", host)
 	}
-	if _, err := os.Stat(filepath.Join(c.DataDir, MeshKeyFile)); err != nil {
+	if _, err := os.Stat(filepath.Join(c.DataDir, config.MeshKeyFile)); err != nil {
 		t.Error(err)
 	}
 	d := testConfig(t, "")
@@ -250,7 +253,7 @@ func TestRegistrySendsABlobOnce(t *testing.T) {
 	for i := range 4 {
 		c := testConfig(t, key)
 		c.Zone, c.Seed = fmt.Sprint("z", i%2), i == 0
-		c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
+		c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 		if i > 0 {
 			c.P2P.Bootstrap = []string{nodes[0].peerAddr(t)}
 		}

@@ -22,8 +22,9 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 	"github.com/meshd-project/meshd/node/config"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
 // oldSite is what a release has left on the disks of a host and its seed, with their sources.
@@ -62,13 +63,13 @@ func newOldSite(t *testing.T, format int) *oldSite {
 }
 
 // config returns the settings of the node whose data dir has a name.
-func (s *oldSite) config(t *testing.T, name string) Config {
+func (s *oldSite) config(t *testing.T, name string) config.Config {
 	const forever = 100 * 365 * 24 * time.Hour // the archives get older
 	c := testConfig(t, s.key)
 	c.DataDir = filepath.Join(s.dir, name)
 	c.Mirror.Stale = forever
 	c.Mirror.StalePrivate = forever
-	c.Origin.Registries = []Registry{
+	c.Origin.Registries = []origin.Registry{
 		{Host: formats.Registry, URL: s.registry.URL}, {Host: formats.OtherRegistry, URL: s.registry.URL}, {Host: oci.ModelHub, URL: s.hub.URL},
 	}
 	switch name {
@@ -82,7 +83,7 @@ func (s *oldSite) config(t *testing.T, name string) Config {
 }
 
 // join starts a node that trusts another one.
-func (s *oldSite) join(t *testing.T, c Config, trusted *testNode) *testNode {
+func (s *oldSite) join(t *testing.T, c config.Config, trusted *testNode) *testNode {
 	c.P2P.Bootstrap = []string{trusted.peerAddr(t)}
 	n := launch(t, c, nil)
 	eventually(t, "the nodes to connect", func() bool { return n.mesh.topology.Connected() > 0 && trusted.mesh.topology.Connected() > 0 })
@@ -206,7 +207,7 @@ func isNotOnTheSeed(c oldContent) bool {
 
 func TestSeedFindsOldBlobsInItsBucket(t *testing.T) {
 	forEachFormat(t, func(t *testing.T, s *oldSite) {
-		if err := os.RemoveAll(filepath.Join(s.dir, "seed", BlobDir)); err != nil {
+		if err := os.RemoveAll(filepath.Join(s.dir, "seed", config.BlobDir)); err != nil {
 			t.Fatal(err)
 		}
 		seed := launch(t, s.config(t, "seed"), nil)
@@ -240,7 +241,7 @@ func TestNewRecordsClaimNoOldBlobs(t *testing.T) {
 	image, stranger := formats.Images[0], origintest.Start(t)
 	stranger.PushManifest("a/b", "1", v1.MediaTypeImageManifest, image.Manifest())
 	c := s.config(t, "seed")
-	c.Origin.Registries = []Registry{{Host: "stranger.example", URL: stranger.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "stranger.example", URL: stranger.URL}}
 	n := launch(t, c, nil)
 	if status, body := get(t, n.mirrorURL("/v2/a/b/manifests/1?ns=stranger.example")); status != http.StatusOK {
 		t.Fatalf("%d %s", status, body)
@@ -259,7 +260,7 @@ func TestNewRecordsClaimNoOldBlobs(t *testing.T) {
 }
 
 // openOldDisk opens only the disk of a node, so that no registry gets a request.
-func openOldDisk(t *testing.T, c Config) *disk {
+func openOldDisk(t *testing.T, c config.Config) *disk {
 	t.Helper()
 	id, err := openIdentity(&c, time.Now())
 	if err != nil {
@@ -267,7 +268,7 @@ func openOldDisk(t *testing.T, c Config) *disk {
 	}
 	opened := new(closers)
 	t.Cleanup(func() { _ = opened.close() })
-	last := readTagsFile(inDataDir(&c, TagsFile), id.derivedKey(forTags), nil)
+	last := readTagsFile(inDataDir(&c, config.TagsFile), id.derivedKey(forTags), nil)
 	d, err := openDisk(&c, last, opened)
 	if err != nil || !last.file.Migrated() {
 		t.Fatalf("not migrated: %v", err)
@@ -312,7 +313,7 @@ func TestInterruptedMigrationEndsLikeAnother(t *testing.T) {
 		for _, every := range []int{1, 2, 3} {
 			again := newOldSite(t, s.format)
 			c := again.config(t, "host")
-			last := readTagsFile(inDataDir(&c, TagsFile), make([]byte, 32), nil)
+			last := readTagsFile(inDataDir(&c, config.TagsFile), make([]byte, 32), nil)
 			migration := newMigration(&c, last).ForStore()
 			whole := migration.Plan
 			migration.Plan = func(s *store.Store) store.Plan {
@@ -375,7 +376,7 @@ func TestUpgradeAfterADowngrade(t *testing.T) {
 func TestGrantsEndWithADowngradeToFormat2(t *testing.T) {
 	t.Parallel()
 	s, old := newOldSite(t, 3), newOldSite(t, 2)
-	if err := os.Rename(filepath.Join(old.dir, "host", TagsFile), filepath.Join(s.dir, "host", TagsFile)); err != nil {
+	if err := os.Rename(filepath.Join(old.dir, "host", config.TagsFile), filepath.Join(s.dir, "host", config.TagsFile)); err != nil {
 		t.Fatal(err)
 	}
 	c := s.config(t, "host")

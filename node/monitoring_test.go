@@ -8,7 +8,8 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // Every metric that the dashboard and the alerts use exists.
@@ -16,7 +17,7 @@ func TestDashboardMetricsExist(t *testing.T) {
 	reg := origintest.Start(t)
 	reg.Intercept(origintest.Manifests, origintest.Status(http.StatusForbidden))
 	c := testConfig(t, "")
-	c.Mirror.DefaultRegistry, c.Origin.Registries = "registry.test", []Registry{{Host: "registry.test", URL: reg.URL}}
+	c.Mirror.DefaultRegistry, c.Origin.Registries = "registry.test", []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 	c.Admin.MetricsAddr = "127.0.0.1:0"
 	n := launch(t, c, nil)
 	// A pull that fails, because a metric with labels does not exist before its first value.

@@ -9,10 +9,11 @@ import (
 
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/node/fleet"
-	"github.com/meshd-project/meshd/node/tags"
+	"github.com/meshd-project/meshd/mirror/names/tags"
+	"github.com/meshd-project/meshd/node/admin/fleet"
+	"github.com/meshd-project/meshd/node/backend"
+	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/seed/keep"
 )
 
@@ -26,8 +27,8 @@ type nameService struct {
 	finder   fleet.Finder
 }
 
-func openNameService(cfg *Config, last *savedTags, f *front, up *upstream, m *mesh, b *blobs) *nameService {
-	s := &nameService{resolver: f.mirror.Names(), path: inDataDir(cfg, TagsFile), content: b.content}
+func openNameService(cfg *config.Config, last *savedTags, f *front, up *upstream, m *mesh, b *blobs) *nameService {
+	s := &nameService{resolver: f.mirror.Names(), path: inDataDir(cfg, config.TagsFile), content: b.content}
 	trusted := tagPeers{cfg.Mirror.TagPeers, m}
 	s.tags = tags.New(tags.Config{
 		Resolver: s.resolver, Trusted: trusted.usable, Believed: trusted.among, Seeds: m.seeds.all, Directory: m.dht, Mirrors: up.client.TagMirrors,

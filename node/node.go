@@ -5,9 +5,10 @@ import (
 	"errors"
 
 	"github.com/meshd-project/meshd/exchange/tracing"
-	"github.com/meshd-project/meshd/internal/systemd"
-	"github.com/meshd-project/meshd/node/api"
-	"github.com/meshd-project/meshd/node/logins"
+	"github.com/meshd-project/meshd/mirror/origin/logins"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/systemd"
 )
 
 // node is a complete node: its base, and the parts that may take long to make. No field changes
@@ -39,7 +40,7 @@ type node struct {
 // The order of the start is in openParts, and the order of the stop in runOnce. If ctx ends during
 // the start, Run does not wait for a slow disk. The process may then end at once. If it goes on,
 // the parts are closed once all are made.
-func Run(ctx context.Context, cfg Config) error {
+func Run(ctx context.Context, cfg config.Config) error {
 	n, err := build(ctx, cfg)
 	if err == nil {
 		err = n.run(ctx)
@@ -72,11 +73,11 @@ func (n *node) run(ctx context.Context) (err error) {
 
 // build makes a node with all its parts and opens its listeners. The node serves nobody until run
 // is called. After an error nothing is left open.
-func build(ctx context.Context, cfg Config) (*node, error) {
+func build(ctx context.Context, cfg config.Config) (*node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	for _, warning := range Doubts(cfg) {
+	for _, warning := range Warnings(cfg) {
 		log.Warn(warning)
 	}
 	if down, up, origin := cfg.Exchange.DownloadLimit, cfg.Exchange.UploadLimit, cfg.Origin.Limit; down+up+origin > 0 {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshd-project/meshd/node/outdated"
-	"github.com/meshd-project/meshd/node/topology"
+	"github.com/meshd-project/meshd/node/mesh/outdated"
+	"github.com/meshd-project/meshd/node/mesh/topology"
 )
 
 // guardOutdated keeps peers of another protocol from waiting for this node, until ctx is done.

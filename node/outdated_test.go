@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/internal/meshproto"
-	"github.com/meshd-project/meshd/node/logins"
+	"github.com/meshd-project/meshd/mirror/origin/logins"
 	"github.com/meshd-project/meshd/seed/tunnel"
 )
 

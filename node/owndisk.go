@@ -4,6 +4,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // hasOwnDisk reports whether a whole file system is mounted for the node alone: at the data
@@ -17,7 +19,7 @@ func hasOwnDisk(root fs.FS, dataDir string) (own bool) {
 	mounts, _ := fs.ReadFile(root, "proc/self/mountinfo")
 	for line := range strings.Lines(string(mounts)) {
 		// The fourth field is the directory that is mounted, and the fifth says where.
-		if f := strings.Fields(line); len(f) > 4 && (f[4] == dataDir || f[4] == filepath.Join(dataDir, BlobDir)) {
+		if f := strings.Fields(line); len(f) > 4 && (f[4] == dataDir || f[4] == filepath.Join(dataDir, config.BlobDir)) {
 			own = f[3] == "/"
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/mirroraddr"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 	"github.com/meshd-project/meshd/node/config"
-	"github.com/meshd-project/meshd/node/doctor"
 )
 
 // passwordWatch remembers when a client on this host last sent a password to a port that any user

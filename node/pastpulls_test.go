@@ -13,15 +13,17 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/random"
 
 	"github.com/meshd-project/meshd/exchange/store"
-	"github.com/meshd-project/meshd/node/history"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
+	"github.com/meshd-project/meshd/node/admin/history"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // pastPulls returns the history of pulls, as everybody on the host sees it.
-func (n *testNode) pastPulls(t *testing.T) []PastPull {
+func (n *testNode) pastPulls(t *testing.T) []history.Pull {
 	t.Helper()
 	code, body := get(t, n.adminURL("/v1/pulls/past"))
-	var list []PastPull
+	var list []history.Pull
 	if err := json.Unmarshal(body, &list); code != 200 || err != nil {
 		t.Fatalf("status %d, %v: %s", code, err, body)
 	}
@@ -37,9 +39,9 @@ func TestPastPullsNameTheirSources(t *testing.T) {
 	}
 	reg := origintest.Start(t)
 	key := newKey(t)
-	config := func(bootstrap ...string) Config {
+	config := func(bootstrap ...string) config.Config {
 		c := testConfig(t, key)
-		c.Zone, c.P2P.Bootstrap, c.Origin.Registries = "east", bootstrap, []Registry{{Host: "registry.test", URL: reg.URL}}
+		c.Zone, c.P2P.Bootstrap, c.Origin.Registries = "east", bootstrap, []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 		return c
 	}
 	a := launch(t, config(), nil)
@@ -90,7 +92,7 @@ func TestPastPullsNameTheirSources(t *testing.T) {
 // image, its name needs the token.
 func TestFailedPullShowsAtOnce(t *testing.T) {
 	c := testConfig(t, "")
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: "http://127.0.0.1:1"}} // nobody listens there
+	c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: "http://127.0.0.1:1"}} // nobody listens there
 	n := launch(t, c, nil)
 	if code, body := get(t, n.mirrorURL("/v2/team/secret/manifests/v1?ns=registry.test")); code != http.StatusBadGateway {
 		t.Fatalf("status %d: %s", code, body)
@@ -119,7 +121,7 @@ func TestUnavailableRegistryIsNotBlamedOnTheNode(t *testing.T) {
 	reg.Intercept(origintest.Manifests, unavailable)
 	reg.Intercept(origintest.Blobs, unavailable)
 	c := testConfig(t, "")
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 	n := launch(t, c, nil)
 	blob, _ := pushRandom(t, reg, 1000, 1)
 	for _, row := range []struct{ kind, path string }{{"manifest", "/v2/a/b/manifests/v1?ns=registry.test"}, {"blob", blob}} {
@@ -148,7 +150,7 @@ func TestTwoTagsAreTwoPulls(t *testing.T) {
 	t.Parallel()
 	reg := origintest.Start(t)
 	c := testConfig(t, "")
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 	n := launch(t, c, nil)
 	var manifests, layers []string
 	want := make(map[string]int64)

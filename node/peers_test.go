@@ -5,13 +5,15 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/meshd-project/meshd/node/admin/api"
 )
 
 // peers returns what the node answers to a GET request for /v1/peers with the given query.
-func (n *testNode) peers(t *testing.T, query string) []Peer {
+func (n *testNode) peers(t *testing.T, query string) []api.Peer {
 	t.Helper()
 	code, body := get(t, n.adminURL("/v1/peers"+query))
-	var list []Peer
+	var list []api.Peer
 	if err := json.Unmarshal(body, &list); code != 200 || err != nil {
 		t.Fatalf("status %d, %v: %s", code, err, body)
 	}

@@ -11,7 +11,8 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // An earlier release has pinned an image, and its tag is lost or has expired. The node asks the registry
@@ -33,7 +34,7 @@ func TestPinnedTagOutlivesStale(t *testing.T) {
 	})
 	key := newKey(t)
 	c := testConfig(t, key)
-	c.Origin.Registries = []Registry{{Host: ref.Registry, URL: reg.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: ref.Registry, URL: reg.URL}}
 	holder := launch(t, c, nil)
 	if err := holder.disk.store.Put(d, string(mediaType), manifest); err != nil {
 		t.Fatal(err)

@@ -5,7 +5,8 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // TestWholeBlobWithoutRange: some registries never answer a request for a range. A node that needs all
@@ -20,7 +21,7 @@ func TestWholeBlobWithoutRange(t *testing.T) {
 		next.ServeHTTP(w, r)
 	})
 	c := testConfig(t, "")
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 	n := launch(t, c, nil)
 	path, data := pushRandom(t, reg, 5<<20, 1)
 	if status, body := get(t, n.mirrorURL(path)); status != http.StatusOK || !bytes.Equal(body, data) {

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // Each request on the mirror's port is answered by the first kind of client that it matches.
@@ -26,7 +28,7 @@ func TestClientsGetTheirKindOfAnswer(t *testing.T) {
 		{"anything else", "/", "curl/8", true, "images /"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			p := newProcess(Default())
+			p := newProcess(config.Default())
 			port := &port{pulled: p.pulled, metrics: p.clients, traces: newLateParts().traces}
 			port.kinds = new(front).clientKinds(says("models"), says("files"), says("images"), row.gateway)
 			r := httptest.NewRequest(http.MethodGet, row.path, nil)

@@ -17,11 +17,11 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/fileperm"
 	"github.com/meshd-project/meshd/internal/sockets"
-	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/node/admin"
+	"github.com/meshd-project/meshd/node/admin/fleet"
+	"github.com/meshd-project/meshd/node/backend"
 	"github.com/meshd-project/meshd/node/config"
-	"github.com/meshd-project/meshd/node/fleet"
-	"github.com/meshd-project/meshd/node/topology"
+	"github.com/meshd-project/meshd/node/mesh/topology"
 	"github.com/meshd-project/meshd/seed/harbor"
 	"github.com/meshd-project/meshd/seed/keep"
 	"github.com/meshd-project/meshd/seed/notify"
@@ -40,7 +40,7 @@ type preheatService struct {
 
 // openPreheatService makes the service. The keeper starts jobs, and jobs ask the keeper for their
 // turn. Both happen only in their Run methods, and so never before s has all its fields.
-func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk, m *mesh, census *fleet.Census, search *meshSearch, f *front, b *blobs) (_ *preheatService, err error) {
+func openPreheatService(cfg *config.Config, mirrorAddr net.Addr, up *upstream, d *disk, m *mesh, census *fleet.Census, search *meshSearch, f *front, b *blobs) (_ *preheatService, err error) {
 	c, s := cfg.Preheat, new(preheatService)
 	var runtime preheat.Runtime
 	if c.RuntimeSocket != "" {
@@ -50,7 +50,7 @@ func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk,
 	self := preheat.Member{ID: m.host.ID(), Name: firstIP(m.host.Addrs()), Zone: m.zone.Name, Seed: cfg.Seed}
 	resolver := f.mirror.Names()
 	s.jobs, err = preheat.New(preheat.Config{
-		Dir:     inDataDir(cfg, PreheatDir),
+		Dir:     inDataDir(cfg, config.PreheatDir),
 		Self:    self,
 		Members: m.preheatMembers,
 		Trusted: m.trustedMembers,
@@ -92,7 +92,7 @@ func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk,
 }
 
 // newPreheatServer returns the server for Harbor and webhooks, or nil without --preheat-addr.
-func newPreheatServer(cfg *Config, registry func(host string) (string, bool), jobs *preheat.Manager, n *notify.Notifier) (*http.Server, error) {
+func newPreheatServer(cfg *config.Config, registry func(host string) (string, bool), jobs *preheat.Manager, n *notify.Notifier) (*http.Server, error) {
 	c := cfg.Preheat
 	if c.Addr == "" {
 		return nil, nil
@@ -129,7 +129,7 @@ func loadPreheatAuth(path string) (harbor.Auth, error) {
 }
 
 // openRuntime returns the container runtime of this host, which need not run yet.
-func openRuntime(cfg *Config, mirrorAddr net.Addr, s *store.Store) *unpack.Runtime {
+func openRuntime(cfg *config.Config, mirrorAddr net.Addr, s *store.Store) *unpack.Runtime {
 	socket := cfg.Preheat.RuntimeSocket
 	if err := unpack.CheckRights(socket); err != nil {
 		log.Warnw("cannot unpack images", "err", err)
@@ -139,7 +139,7 @@ func openRuntime(cfg *Config, mirrorAddr net.Addr, s *store.Store) *unpack.Runti
 		mirror = fmt.Sprint("127.0.0.1:", a.Port())
 	}
 	return unpack.New(unpack.Config{
-		Socket: socket, File: inDataDir(cfg, config.UnpackedFile), Mirror: mirror, CacheDir: inDataDir(cfg, BlobDir), Yield: s.Yield,
+		Socket: socket, File: inDataDir(cfg, config.UnpackedFile), Mirror: mirror, CacheDir: inDataDir(cfg, config.BlobDir), Yield: s.Yield,
 		MinFree: func(total int64) int64 { return storeConfig(cfg.Store, "", total).Reserved(total) },
 	})
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/backend"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
+	"github.com/meshd-project/meshd/node/backend"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -27,7 +28,7 @@ func TestPreheatedManifestHasItsOwnType(t *testing.T) {
 	reg.PushImage(t, "open/app", "v1", img)
 	reg.Intercept(origintest.Manifests, origintest.EditHeader(func(h http.Header) { h.Set("Content-Type", "application/json; charset=utf-8") }))
 	c := testConfig(t, "")
-	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
 	o := backend.PreheatOrigin{Client: n.upstream.client, Resolver: n.names.resolver}
 	d, err := o.Manifest(t.Context(), oci.Image{Ref: oci.Ref{Registry: "good.test", Repository: "open/app"}, Tag: "v1"}, "")
@@ -41,7 +42,7 @@ func TestPreheatedManifestHasItsOwnType(t *testing.T) {
 func TestPreheatLearnsWhyItGetsNoManifest(t *testing.T) {
 	reg := origintest.Start(t)
 	c := testConfig(t, "")
-	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
 	o := backend.PreheatOrigin{Client: n.upstream.client, Resolver: n.names.resolver}
 	calls := map[string]func(context.Context, oci.Ref) error{

@@ -13,9 +13,10 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"golang.org/x/net/http/httpproxy"
 
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/route"
 	"github.com/meshd-project/meshd/mirror/proxy"
-	"github.com/meshd-project/meshd/seed/origin"
-	"github.com/meshd-project/meshd/seed/route"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // proxyDialTimeout is how long the proxy tries to connect to the host that a client wants to reach:
@@ -23,7 +24,7 @@ import (
 const proxyDialTimeout = 30 * time.Second
 
 // newProxy makes the forward proxy, which sends requests for images to the port again.
-func newProxy(cfg *Config, ca *proxy.CA, f *front, client *origin.Client, own ownPorts) (*proxy.Proxy, error) {
+func newProxy(cfg *config.Config, ca *proxy.CA, f *front, client *origin.Client, own ownPorts) (*proxy.Proxy, error) {
 	c := proxy.Config{Rules: cfg.Proxy.Rules, CA: ca, DialTimeout: proxyDialTimeout, ConnState: f.conns.SetState, Access: f.mirror.Names()}
 	setup := &setupFiles{dir: cfg.Origin.SetupDir, mirrorAddr: own.listeners.mirror.Addr()}
 	// Traffic that is passed through takes the route that the client took before setup, whatever

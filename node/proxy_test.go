@@ -9,6 +9,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/meshd-project/meshd/mirror/proxy"
 )
 
 // The proxy connects to this machine only if a rule names the host, and never to the ports of the
@@ -23,7 +25,7 @@ func TestProxyRefusesThisMachine(t *testing.T) {
 	}
 	c := testConfig(t, "")
 	for _, s := range []string{host + "=direct", "/localhost:.*/=direct", "/127\\.0\\.0\\.1:.*/=direct", "127.0.0.1=direct"} {
-		var r ProxyRule
+		var r proxy.Rule
 		if err := r.UnmarshalText([]byte(s)); err != nil {
 			t.Fatal(err)
 		}

@@ -12,7 +12,8 @@ import (
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // scattered is a blob of 16 pieces in a registry, of which clients read a little here and there.
@@ -41,7 +42,7 @@ func newScattered(t *testing.T) *scattered {
 func (s *scattered) launch(t *testing.T, n int) (nodes []*testNode) {
 	for i := range n {
 		c := testConfig(t, "")
-		c.Origin.Registries = []Registry{{Host: "registry.test", URL: s.reg.URL}}
+		c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: s.reg.URL}}
 		if n > 1 {
 			c.P2P.MeshKey, c.Zone = s.key, "one"
 		}

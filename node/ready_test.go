@@ -11,6 +11,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/multiformats/go-multiaddr"
+
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // A node is ready when it is connected to the members that it has found. One that cannot be reached
@@ -57,7 +59,7 @@ func (h movedHost) Addrs() []multiaddr.Multiaddr { return []multiaddr.Multiaddr{
 // The file with a node's address follows the address, and is gone when the node stops.
 func TestAddrFileFollowsTheAddress(t *testing.T) {
 	n := launch(t, testConfig(t, ""), nil)
-	path := filepath.Join(t.TempDir(), PeerAddrFile)
+	path := filepath.Join(t.TempDir(), config.PeerAddrFile)
 	file := addrFile{path, movedHost{n.mesh.host, multiaddr.StringCast("/ip4/10.7.7.7/tcp/7")}}
 	if err := os.WriteFile(path, []byte("/ip4/127.0.0.1/tcp/1/p2p/x\n"), 0o600); err != nil {
 		t.Fatal(err)

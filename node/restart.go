@@ -10,7 +10,8 @@ import (
 	"github.com/meshd-project/meshd/internal/atomicfile"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/internal/sockets"
-	"github.com/meshd-project/meshd/node/zonesource"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/zonesource"
 )
 
 // All parts of a node get its zone and identity when they are made. When one of the two changes, the
@@ -35,8 +36,8 @@ type restartTimes struct {
 }
 
 // findZone returns the zone to start in. inferred is the zone for which the node restarts, or "".
-func findZone(cfg *Config, inferred string) zonesource.Zone {
-	zone := zonesource.Find(context.Background(), cfg.Zone, cfg.ZoneFrom, inDataDir(cfg, ZoneFile))
+func findZone(cfg *config.Config, inferred string) zonesource.Zone {
+	zone := zonesource.Find(context.Background(), cfg.Zone, cfg.ZoneFrom, inDataDir(cfg, config.ZoneFile))
 	if inferred != "" && zone.IsInferred() {
 		zone.Name, zone.Source = inferred, zonesource.Inferred
 	}
@@ -45,7 +46,7 @@ func findZone(cfg *Config, inferred string) zonesource.Zone {
 
 // restarter decides when the node restarts. It is safe for concurrent use.
 type restarter struct {
-	cfg     *Config
+	cfg     *config.Config
 	zone    zonesource.Zone // in which the node has started
 	times   *restartTimes
 	clients *sockets.ConnLimit // connections to the mirror's port
@@ -58,7 +59,7 @@ type restarter struct {
 	restart func()          // ends due, and so runOnce. After that, run starts the node again
 }
 
-func newRestarter(cfg *Config, zone zonesource.Zone, times *restartTimes, clients *sockets.ConnLimit) *restarter {
+func newRestarter(cfg *config.Config, zone zonesource.Zone, times *restartTimes, clients *sockets.ConnLimit) *restarter {
 	due, restart := context.WithCancel(context.Background())
 	return &restarter{cfg: cfg, zone: zone, times: times, clients: clients, wanted: make(chan struct{}, 1), due: due, restart: restart}
 }
@@ -88,7 +89,7 @@ func (r *restarter) newZone() string {
 // in that zone. If the zone cannot be saved, it is lost when the process ends.
 func (r *restarter) changeZone(name string) {
 	r.nextZone.Store(&name)
-	if err := atomicfile.Write(inDataDir(r.cfg, ZoneFile), []byte(name+"\n"), 0o600); err != nil {
+	if err := atomicfile.Write(inDataDir(r.cfg, config.ZoneFile), []byte(name+"\n"), 0o600); err != nil {
 		log.Warnw("cannot save the inferred zone, it will be inferred again after the next start", "zone", name, "err", err)
 	}
 	log.Infow("inferred a new zone", "zone", name, "now", r.zone.Name)

@@ -16,12 +16,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // launchWithRestarts is launch for a node that may restart in another zone. After a restart the
 // fields of the testNode are still those of the node before it.
-func launchWithRestarts(t *testing.T, c Config) *testNode {
+func launchWithRestarts(t *testing.T, c config.Config) *testNode {
 	t.Helper()
 	n, err := build(context.Background(), c)
 	if err != nil {
@@ -62,7 +65,7 @@ func (n *testNode) zoneNow(t *testing.T) (zone, source string) {
 	if code != 200 {
 		return "", ""
 	}
-	var s Status
+	var s api.Status
 	if err := json.Unmarshal(body, &s); err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +84,7 @@ func TestJoinsTheZoneNearby(t *testing.T) {
 	path, data := pushRandom(t, reg, 1<<20, 3)
 	d := testConfig(t, key)
 	d.P2P.Bootstrap = []string{a.peerAddr(t)}
-	d.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
+	d.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 	b := launchWithRestarts(t, d)
 	if code, got := get(t, b.mirrorURL(path)); code != 200 || !bytes.Equal(got, data) {
 		t.Errorf("the first pull: %d, %d bytes", code, len(got))
@@ -148,7 +151,7 @@ func TestNodesAgreeOnAZone(t *testing.T) {
 	for _, n := range nodes { // they find each other again after the restart
 		eventually(t, "both other nodes", func() bool {
 			_, body := get(t, n.adminURL("/v1/status"))
-			var s Status
+			var s api.Status
 			return json.Unmarshal(body, &s) == nil && s.Peers == 2 && len(s.Zones) == 1 && s.Zones[0].Members == 2
 		})
 	}
@@ -161,7 +164,7 @@ func TestRestartInNewZoneWaitsForPulls(t *testing.T) {
 	release := make(chan struct{})
 	reg.Intercept(origintest.Blobs, origintest.Hold(release))
 	c := testConfig(t, "")
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 	n := launchWithRestarts(t, c)
 	pulled := make(chan []byte, 1)
 	go func() {

@@ -13,7 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 func TestStartFailsIfAnAddressIsInUse(t *testing.T) {
@@ -24,11 +26,11 @@ func TestStartFailsIfAnAddressIsInUse(t *testing.T) {
 	defer l.Close()
 	taken := l.Addr().String()
 	_, port, _ := net.SplitHostPort(taken)
-	for flag, edit := range map[string]func(*Config){
-		"--mirror-addr": func(c *Config) { c.Mirror.Addr = taken },
-		"--admin-addr":  func(c *Config) { c.Admin.Addr = taken },
-		"--data-addr":   func(c *Config) { c.Exchange.DataAddr = taken },
-		"--p2p-addr":    func(c *Config) { c.P2P.Addrs = []string{"/ip4/127.0.0.1/tcp/" + port} },
+	for flag, edit := range map[string]func(*config.Config){
+		"--mirror-addr": func(c *config.Config) { c.Mirror.Addr = taken },
+		"--admin-addr":  func(c *config.Config) { c.Admin.Addr = taken },
+		"--data-addr":   func(c *config.Config) { c.Exchange.DataAddr = taken },
+		"--p2p-addr":    func(c *config.Config) { c.P2P.Addrs = []string{"/ip4/127.0.0.1/tcp/" + port} },
 	} {
 		c := testConfig(t, "")
 		edit(&c)
@@ -75,7 +77,7 @@ func TestStopFinishesRunningPulls(t *testing.T) {
 	release := make(chan struct{})
 	reg.Intercept(origintest.Blobs, origintest.Hold(release))
 	c := testConfig(t, "")
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 	c.DrainTimeout = time.Minute
 	n := launch(t, c, nil)
 	type answer struct {
@@ -105,7 +107,7 @@ func TestStopFinishesRunningPulls(t *testing.T) {
 		return code == http.StatusServiceUnavailable
 	})
 	eventually(t, "peer.addr to be removed", func() bool {
-		_, err := os.Stat(filepath.Join(c.DataDir, PeerAddrFile))
+		_, err := os.Stat(filepath.Join(c.DataDir, config.PeerAddrFile))
 		return errors.Is(err, os.ErrNotExist)
 	})
 	close(release)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/origin"
 	"github.com/meshd-project/meshd/node/config"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 const (
@@ -49,7 +49,7 @@ type seedLogin struct {
 
 // newSeedLogins tells other nodes for which registries this one reads private blobs. It returns nil
 // if private blobs are to stay away from seeds.
-func newSeedLogins(cfg *Config, m *mesh, client *origin.Client) exchange.SeedLogins {
+func newSeedLogins(cfg *config.Config, m *mesh, client *origin.Client) exchange.SeedLogins {
 	if cfg.Seeds.Private == config.PrivateNone {
 		return nil
 	}

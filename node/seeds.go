@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	"github.com/meshd-project/meshd/node/topology"
+	"github.com/meshd-project/meshd/node/mesh/topology"
 )
 
 // seedTable has the other seeds that can be used now. It exists because the table of all members

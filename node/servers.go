@@ -21,7 +21,8 @@ import (
 	"github.com/meshd-project/meshd/internal/textfile"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/proxy"
-	"github.com/meshd-project/meshd/node/api"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // How many connections clients may have to each server. These limits are higher than those for the
@@ -54,7 +55,7 @@ type servers struct {
 }
 
 func openServers(p *process, l *listeners, f *front, ready *readiness, complete *late[*api.API], c *closers) (*servers, error) {
-	token, err := api.LoadToken(p.cfg.Admin.TokenFile, inDataDir(&p.cfg, AdminTokenFile))
+	token, err := api.LoadToken(p.cfg.Admin.TokenFile, inDataDir(&p.cfg, config.AdminTokenFile))
 	if err != nil {
 		return nil, err
 	}

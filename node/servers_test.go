@@ -22,9 +22,12 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/sockets"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 	"github.com/meshd-project/meshd/node/admin"
+	"github.com/meshd-project/meshd/node/admin/api"
 	"github.com/meshd-project/meshd/node/admin/client"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // selfSigned writes a self-signed certificate for 127.0.0.1 and its key to files.
@@ -100,7 +103,7 @@ func TestAdminOpenToOtherHostsNeedsTokenForAllRoutes(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := testConfig(t, "")
-	c.Admin = AdminConfig{Addr: "0.0.0.0:0", TokenFile: tokenFile, Cert: cert, Key: key}
+	c.Admin = config.Admin{Addr: "0.0.0.0:0", TokenFile: tokenFile, Cert: cert, Key: key}
 	n := launch(t, c, nil)
 	_, port, err := net.SplitHostPort(n.listeners.admin.Addr().String())
 	if err != nil {
@@ -151,7 +154,7 @@ func TestAdminOnLoopbackNeedsTokenForWriting(t *testing.T) {
 	reg := origintest.Start(t)
 	c := testConfig(t, "")
 	c.Mirror.DefaultRegistry = "registry.test" // which /v1/doctor contacts
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 	n := launch(t, c, nil)
 	for _, r := range n.api.Routes() {
 		req, err := http.NewRequestWithContext(t.Context(), r.Method, n.adminURL(fillIn(r.Path)), nil)
@@ -168,7 +171,7 @@ func TestAdminOnLoopbackNeedsTokenForWriting(t *testing.T) {
 			t.Errorf("%s %s without the token: %s", r.Method, r.Path, resp.Status)
 		}
 	}
-	info, err := os.Stat(n.path(AdminTokenFile))
+	info, err := os.Stat(n.path(config.AdminTokenFile))
 	if err != nil || info.Mode() != 0o600 {
 		t.Errorf("token: %v, %v", info, err)
 	}
@@ -202,7 +205,7 @@ func TestAdminOnUnixSocket(t *testing.T) {
 
 func TestProfiles(t *testing.T) {
 	n := launch(t, testConfig(t, ""), nil)
-	c, err := client.New(client.Config{Addr: n.listeners.admin.Addr().String(), OwnToken: n.path(AdminTokenFile)})
+	c, err := client.New(client.Config{Addr: n.listeners.admin.Addr().String(), OwnToken: n.path(config.AdminTokenFile)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -233,11 +236,11 @@ func TestPauseScrubber(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, paused := range []bool{true, false} {
-		var answer ScrubStatus
+		var answer api.ScrubStatus
 		if err := c.Do(t.Context(), "PUT", "/v1/scrub", map[string]bool{"paused": paused}, &answer); err != nil || answer.Paused != paused {
 			t.Fatalf("%+v, %v", answer, err)
 		}
-		var status Status
+		var status api.Status
 		text, err := c.Get(t.Context(), "/v1/status")
 		if err == nil {
 			err = json.Unmarshal(text, &status)

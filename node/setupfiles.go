@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
-	"github.com/meshd-project/meshd/internal/clientsetup"
-	"github.com/meshd-project/meshd/seed/route"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/mirror/origin/route"
 )
 
 // setupFiles reads what `meshd setup` has noted about proxies. Each call reads the files again. It

@@ -19,14 +19,17 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/node/catalog"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/file"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
+	"github.com/meshd-project/meshd/node/admin/catalog"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // blockStore makes the store of a node that has not started wait while it opens, until finish is called.
-func blockStore(t *testing.T, c Config) (finish func()) {
+func blockStore(t *testing.T, c config.Config) (finish func()) {
 	t.Helper()
-	blobs := filepath.Join(c.DataDir, BlobDir)
+	blobs := filepath.Join(c.DataDir, config.BlobDir)
 	if err := os.Mkdir(blobs, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -50,8 +53,8 @@ func TestSlowStartPassesPullsToTheRegistry(t *testing.T) {
 	c := testConfig(t, "")
 	h, commit, files := newHub(t)
 	site := newFileSite(t, 1<<20)
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}, {Host: oci.ModelHub, URL: h.URL}}
-	c.Files.Gateway = []FileHost{site.host(t)}
+	c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL}, {Host: oci.ModelHub, URL: h.URL}}
+	c.Files.Gateway = []file.Host{site.host(t)}
 	finishStore := blockStore(t, c)
 	p := newProcess(c)
 	mirror, admin := p.listenFor(t, "mirror-addr"), p.listenFor(t, "admin-addr")
@@ -115,7 +118,7 @@ func TestStopDuringSlowStart(t *testing.T) {
 	reg.Intercept(origintest.Blobs, origintest.Hold(release))
 	c := testConfig(t, "")
 	c.DrainTimeout = time.Minute
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
+	c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 	finishStore := blockStore(t, c)
 	p := newProcess(c)
 	mirror, admin := p.listenFor(t, "mirror-addr"), p.listenFor(t, "admin-addr")

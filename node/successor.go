@@ -8,9 +8,10 @@ import (
 
 	"github.com/meshd-project/meshd/internal/mirroraddr"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/internal/systemd"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/proxy"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/systemd"
 )
 
 // When systemd restarts the service, the node leaves its clients to the next process.
@@ -25,7 +26,7 @@ const (
 // clientAddresses returns the addresses whose sockets systemd keeps open during a restart, by
 // flag. The other sockets close, because peers and operators should notice at once that the node
 // is down.
-func clientAddresses(cfg *Config) map[string]string {
+func clientAddresses(cfg *config.Config) map[string]string {
 	return map[string]string{
 		"mirror-addr": cfg.Mirror.Addr, privilegedFlag: mirroraddr.PrivilegedFor(cfg.Mirror.Addr), "models-addr": cfg.Mirror.ModelsAddr,
 	}

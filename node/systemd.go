@@ -1,6 +1,6 @@
 package node
 
-import "github.com/meshd-project/meshd/internal/systemd"
+import "github.com/meshd-project/meshd/node/systemd"
 
 // States that systemd knows of a service with Type=notify, see sd_notify(3).
 const (

@@ -8,11 +8,8 @@ import (
 	"github.com/multiformats/go-multiaddr"
 )
 
-// Special values of --tag-peers.
-const (
-	tagPeersBootstrap = "bootstrap" // the nodes at the addresses in --bootstrap
-	tagPeersNone      = "none"
-)
+// tagPeersBootstrap in --tag-peers stands for the nodes at the addresses in --bootstrap.
+const tagPeersBootstrap = "bootstrap"
 
 // tagPeers knows the nodes that this node trusts: to resolve tags, and with private images.
 type tagPeers struct {

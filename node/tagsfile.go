@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/node/tags"
+	"github.com/meshd-project/meshd/mirror/names/tags"
 )
 
 const maxTagsFile = 64 << 20 // bytes read of a tags file

@@ -17,7 +17,9 @@ import (
 
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/internal/sockets"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 func TestMain(m *testing.M) {
@@ -30,14 +32,14 @@ func TestMain(m *testing.M) {
 // testNode is a node in this process, on loopback and free ports.
 type testNode struct {
 	*node
-	cfg  Config
+	cfg  config.Config
 	stop func() // stops the node and waits for its end; an error of the node fails the test
 }
 
 // testConfig returns the configuration of a node that finds other nodes quickly. key is the mesh
 // key file, "" for none.
-func testConfig(t *testing.T, key string) Config {
-	c := Default()
+func testConfig(t *testing.T, key string) config.Config {
+	c := config.Default()
 	c.DataDir = t.TempDir()
 	c.Mirror.Addr, c.Admin.Addr, c.Exchange.DataAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	c.P2P.Addrs, c.P2P.MeshKey = []string{"/ip4/127.0.0.1/tcp/0"}, key
@@ -52,7 +54,7 @@ func testConfig(t *testing.T, key string) Config {
 
 func newKey(t *testing.T) string {
 	t.Helper()
-	text, err := NewMeshKey()
+	text, err := p2p.NewMeshKey()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +67,7 @@ func newKey(t *testing.T) string {
 
 // launch starts a node and waits until it is ready. If before is not nil, launch calls it with the
 // node before that runs, so that a test can change the node.
-func launch(t *testing.T, c Config, before func(*node)) *testNode {
+func launch(t *testing.T, c config.Config, before func(*node)) *testNode {
 	t.Helper()
 	return launchProcess(t, newProcess(c), before)
 }
@@ -119,9 +121,9 @@ func (n *testNode) path(name string) string { return inDataDir(&n.cfg, name) }
 func (n *testNode) peerAddr(t *testing.T) string {
 	t.Helper()
 	var raw []byte
-	eventually(t, PeerAddrFile, func() bool {
+	eventually(t, config.PeerAddrFile, func() bool {
 		var err error
-		raw, err = os.ReadFile(filepath.Join(n.cfg.DataDir, PeerAddrFile))
+		raw, err = os.ReadFile(filepath.Join(n.cfg.DataDir, config.PeerAddrFile))
 		return err == nil
 	})
 	return strings.TrimSpace(string(raw))

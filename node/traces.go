@@ -13,12 +13,13 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/meshd-project/meshd/exchange/tracing"
-	"github.com/meshd-project/meshd/node/otlp"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/node/admin/otlp"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // openTraces prepares to send traces. It returns nil unless the environment names a collector.
-func openTraces(cfg *Config, m *mesh, c *closers) *tracing.Tracer {
+func openTraces(cfg *config.Config, m *mesh, c *closers) *tracing.Tracer {
 	t, closeTraces := otlp.Open(otlp.Node{ID: m.host.ID().String(), Host: cfg.DisplayName(), Version: cfg.Version, Zone: m.zone.Name, Seed: cfg.Seed})
 	if t != nil {
 		c.add(closeTraces)

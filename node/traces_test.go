@@ -14,7 +14,9 @@ import (
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // span is a span as a collector gets it.
@@ -105,10 +107,10 @@ func TestPullIsOneTrace(t *testing.T) {
 	}
 
 	key := newKey(t)
-	config := func(zone string, seed bool) Config {
+	config := func(zone string, seed bool) config.Config {
 		c := testConfig(t, key)
 		c.Zone, c.Seed = zone, seed
-		c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
+		c.Origin.Registries = []origin.Registry{{Host: "registry.test", URL: reg.URL}}
 		return c
 	}
 	seed := launch(t, config("east", true), nil)

@@ -17,7 +17,8 @@ import (
 	"github.com/meshd-project/meshd/internal/fileperm"
 	"github.com/meshd-project/meshd/internal/renewed"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/node/trust"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/trust"
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 
 // openGate makes the gate that decides which peers may be members: those that the operator has
 // not revoked and that are on the allow list, if there is one.
-func openGate(cfg *Config, key crypto.PrivKey) (*trust.Gate, error) {
+func openGate(cfg *config.Config, key crypto.PrivKey) (*trust.Gate, error) {
 	self, err := peer.IDFromPrivateKey(key)
 	if err != nil {
 		return nil, err
@@ -43,7 +44,7 @@ func openGate(cfg *Config, key crypto.PrivKey) (*trust.Gate, error) {
 			return nil, fmt.Errorf("--operator-public: %s: %w", path, err)
 		}
 	}
-	path := inDataDir(cfg, RevokedFile)
+	path := inDataDir(cfg, config.RevokedFile)
 	revoked, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the revocations: %w", err)

@@ -22,8 +22,10 @@ import (
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 
 	"github.com/meshd-project/meshd/internal/fileperm/permtest"
+	"github.com/meshd-project/meshd/node/admin/api"
 	"github.com/meshd-project/meshd/node/admin/client"
-	"github.com/meshd-project/meshd/node/trust"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/trust"
 )
 
 // newOperator makes an operator key, and a file with its public key.
@@ -86,7 +88,7 @@ func connected(a, b *testNode) bool {
 
 // threeNodes starts a mesh in which each node connects to both others. change is called with the
 // configuration of each node i before that starts, and may edit it.
-func threeNodes(t *testing.T, change func(i int, c *Config)) [3]*testNode {
+func threeNodes(t *testing.T, change func(i int, c *config.Config)) [3]*testNode {
 	t.Helper()
 	key := newKey(t)
 	var nodes [3]*testNode
@@ -106,13 +108,13 @@ func threeNodes(t *testing.T, change func(i int, c *Config)) [3]*testNode {
 // the same serial has no effect.
 func TestRevoke(t *testing.T) {
 	operator, public := newOperator(t)
-	nodes := threeNodes(t, func(_ int, c *Config) { c.P2P.OperatorPublic = public })
+	nodes := threeNodes(t, func(_ int, c *config.Config) { c.P2P.OperatorPublic = public })
 	a, b, bad := nodes[0], nodes[1], nodes[2]
 	eventually(t, "a mesh of three", func() bool { return connected(a, b) && connected(a, bad) && connected(b, bad) })
 	if got := requestPiece(t, bad.identity.key, a); got != http.StatusNotFound {
 		t.Fatalf("a member requests a piece that does not exist: status %d", got)
 	}
-	api, err := client.New(client.Config{Addr: a.listeners.admin.Addr().String(), OwnToken: a.path(AdminTokenFile)})
+	admin, err := client.New(client.Config{Addr: a.listeners.admin.Addr().String(), OwnToken: a.path(config.AdminTokenFile)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +123,7 @@ func TestRevoke(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return api.Do(t.Context(), http.MethodPut, "/v1/revoked", RevokedList{List: string(raw)}, nil)
+		return admin.Do(t.Context(), http.MethodPut, "/v1/revoked", api.RevokedList{List: string(raw)}, nil)
 	}
 	if err := put(1, bad.mesh.host.ID()); err != nil {
 		t.Fatal(err)
@@ -170,7 +172,7 @@ func TestAllowPeers(t *testing.T) {
 		}
 	}
 	write("# nobody\n")
-	nodes := threeNodes(t, func(i int, c *Config) {
+	nodes := threeNodes(t, func(i int, c *config.Config) {
 		if i == 0 {
 			c.P2P.AllowPeers = path
 		}
@@ -198,10 +200,10 @@ func TestStartRefusesTrustFilesThatOthersCanChange(t *testing.T) {
 	_, public := newOperator(t)
 	for _, row := range []struct {
 		flag string
-		set  func(c *Config, path string)
+		set  func(c *config.Config, path string)
 	}{
-		{"--operator-public", func(c *Config, path string) { c.P2P.OperatorPublic = path }},
-		{"--allow-peers", func(c *Config, path string) { c.P2P.AllowPeers = path }},
+		{"--operator-public", func(c *config.Config, path string) { c.P2P.OperatorPublic = path }},
+		{"--allow-peers", func(c *config.Config, path string) { c.P2P.AllowPeers = path }},
 	} {
 		path := copyFile(t, public, filepath.Join(dir, row.flag))
 		if err := os.Chmod(path, 0o666); err != nil {

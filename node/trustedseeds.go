@@ -11,7 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/meshd-project/meshd/node/config"
-	"github.com/meshd-project/meshd/node/topology"
+	"github.com/meshd-project/meshd/node/mesh/topology"
 	"github.com/meshd-project/meshd/seed/copies"
 )
 

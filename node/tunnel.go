@@ -6,15 +6,16 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshd-project/meshd/seed/file"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/file"
+	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/seed/tunnel"
 )
 
-func hasTunnel(cfg *Config) bool { return cfg.Seed && cfg.Seeds.Tunnel }
+func hasTunnel(cfg *config.Config) bool { return cfg.Seed && cfg.Seeds.Tunnel }
 
 // serveTunnel lets other members connect through this seed, if its operator says so.
-func serveTunnel(cfg *Config, up *upstream, m *mesh, c *closers) {
+func serveTunnel(cfg *config.Config, up *upstream, m *mesh, c *closers) {
 	if hasTunnel(cfg) {
 		exit := up.client.NewExit(cfg.Mirror.DefaultRegistry, file.Hosts(cfg.Seeds.TunnelAllow).Allow)
 		c.addStop(tunnel.Serve(m.host, exit.Dial))

@@ -16,7 +16,8 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshd-project/meshd/internal/atomicfile"
-	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 // Hosts that are copies of one virtual machine have the same identity key, so the mesh takes them
@@ -56,9 +57,9 @@ type twins struct {
 	at atomic.Pointer[string] // the address of such a host, nil if none is known
 }
 
-func newTwins(cfg *Config, id *identity, m *mesh, r *restarter) *twins {
+func newTwins(cfg *config.Config, id *identity, m *mesh, r *restarter) *twins {
 	return &twins{
-		file: inDataDir(cfg, IdentityFile), copied: id.copied, host: m.host, identifier: m.identifier, suspects: m.selfSeen, restarter: r,
+		file: inDataDir(cfg, config.IdentityFile), copied: id.copied, host: m.host, identifier: m.identifier, suspects: m.selfSeen, restarter: r,
 	}
 }
 

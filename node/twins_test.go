@@ -7,22 +7,25 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // copyHost returns the configuration of a host that is a copy of the one where c ran, with another
 // machine id unless sameMachine is set.
-func copyHost(t *testing.T, c Config, sameMachine bool) Config {
+func copyHost(t *testing.T, c config.Config, sameMachine bool) config.Config {
 	t.Helper()
 	from := c.DataDir
 	c.DataDir = t.TempDir()
 	if err := os.CopyFS(c.DataDir, os.DirFS(from)); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chmod(filepath.Join(c.DataDir, IdentityFile), 0o600); err != nil {
+	if err := os.Chmod(filepath.Join(c.DataDir, config.IdentityFile), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if !sameMachine {
-		if err := os.WriteFile(filepath.Join(c.DataDir, MachineFile), []byte("the original\n"), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(c.DataDir, config.MachineFile), []byte("the original\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -31,11 +34,11 @@ func copyHost(t *testing.T, c Config, sameMachine bool) Config {
 
 // statusNow returns the status of a node that may restart. It is empty if the restart has cut off
 // the request.
-func (n *testNode) statusNow(t *testing.T) (s Status) {
+func (n *testNode) statusNow(t *testing.T) (s api.Status) {
 	t.Helper()
 	resp, err := http.Get(n.adminURL("/v1/status"))
 	if err != nil {
-		return Status{}
+		return api.Status{}
 	}
 	defer resp.Body.Close()
 	if err := json.NewDecoder(resp.Body).Decode(&s); err != nil {
@@ -71,7 +74,7 @@ func TestCopiedHostGetsItsOwnIdentity(t *testing.T) {
 				return s.PeerID != original.mesh.host.ID().String() && s.Peers == 2
 			})
 			n.stop()
-			now, err := os.ReadFile(filepath.Join(c.DataDir, MachineFile))
+			now, err := os.ReadFile(filepath.Join(c.DataDir, config.MachineFile))
 			if err != nil || strings.TrimSpace(string(now)) != machine() {
 				t.Errorf("the new identity is not noted as that of this machine: %q, %v", now, err)
 			}
@@ -105,7 +108,7 @@ func TestIdentityOfAnOlderVersion(t *testing.T) {
 	c := testConfig(t, "")
 	first := launch(t, c, nil)
 	first.stop()
-	path := filepath.Join(c.DataDir, MachineFile)
+	path := filepath.Join(c.DataDir, config.MachineFile)
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 )
 
 func TestRuntimeGetsOnlyItsOwnSettings(t *testing.T) {

@@ -7,10 +7,12 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
-	"github.com/meshd-project/meshd/node/reach"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/admin/doctor"
+	"github.com/meshd-project/meshd/node/mesh/reach"
 )
 
-func (n *testNode) checkedStatus(t *testing.T) (s Status) {
+func (n *testNode) checkedStatus(t *testing.T) (s api.Status) {
 	t.Helper()
 	if code, body := get(t, n.adminURL("/v1/status?check=true")); code != 200 || json.Unmarshal(body, &s) != nil {
 		t.Fatalf("%d %s", code, body)
@@ -48,7 +50,7 @@ func TestStatusSaysWhyTheLastPeerIsGoneDuringTheCheck(t *testing.T) {
 	peer := others[0].mesh.host
 	peer.SetStreamHandler(reach.Protocol, func(network.Stream) { go peer.Network().Close() })
 	// The node may notice the end of the connection only after the check.
-	if s := first.checkedStatus(t); s.Peers == 0 && (s.Verdict.Alone == nil || s.Verdict.Alone.Level != Fail) {
+	if s := first.checkedStatus(t); s.Peers == 0 && (s.Verdict.Alone == nil || s.Verdict.Alone.Level != doctor.Fail) {
 		t.Errorf("got %+v", s.Verdict)
 	}
 }

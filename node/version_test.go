@@ -5,13 +5,15 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/meshd-project/meshd/node/admin/api"
 )
 
 func TestStatusAndMetricsHaveTheVersion(t *testing.T) {
 	c := testConfig(t, "")
 	c.Version = "v1.2.3-4-gabc"
 	n := launch(t, c, nil)
-	var st Status
+	var st api.Status
 	code, body := get(t, n.adminURL("/v1/status"))
 	if err := json.Unmarshal(body, &st); code != 200 || err != nil || st.Version != c.Version {
 		t.Errorf("status %d, %v: %s", code, err, body)

@@ -16,7 +16,8 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/units"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/admin/catalog"
 )
 
 type cacheCommands struct {
@@ -45,7 +46,7 @@ func (p *cacheLsCommand) Run(ctx context.Context, std cli.Streams) error {
 
 // printImages prints a table of images, a table of plain files, and the number of blobs that
 // belong to no known image or file.
-func printImages(w io.Writer, cache node.Cache) {
+func printImages(w io.Writer, cache catalog.Catalog) {
 	if len(cache.Images) > 0 || len(cache.Files) == 0 {
 		fmt.Fprintln(w, "IMAGE\tPLATFORM\tHERE\tBLOBS\tMISSING\tBY")
 	}
@@ -69,7 +70,7 @@ func printImages(w io.Writer, cache node.Cache) {
 	}
 }
 
-func printBlobs(w io.Writer, cache node.Cache) {
+func printBlobs(w io.Writer, cache catalog.Catalog) {
 	fmt.Fprintln(w, "BLOB\tSIZE\tHERE\tPRIVATE\tPINNED\tKIND\tOF")
 	for _, b := range cache.Blobs {
 		of := "-"
@@ -154,7 +155,7 @@ func (p *cacheRmCommand) Run(ctx context.Context, std cli.Streams) error {
 
 // removeImage removes an image, and prints what is gone and what stays.
 func (p *cacheRmCommand) removeImage(ctx context.Context, std cli.Streams, image string) error {
-	var r node.Removed
+	var r api.Removed
 	if err := p.Do(ctx, http.MethodDelete, "/v1/cache?image="+url.QueryEscape(image), nil, &r); err != nil {
 		return err
 	}

@@ -13,11 +13,13 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/proxy"
+	"github.com/meshd-project/meshd/node/config"
 )
 
-// parse returns the node.Config of a `meshd run` command line.
-func parse(t *testing.T, args ...string) (node.Config, error) {
+// parse returns the config.Config of a `meshd run` command line.
+func parse(t *testing.T, args ...string) (config.Config, error) {
 	t.Helper()
 	var cmds commands
 	var out bytes.Buffer
@@ -43,7 +45,7 @@ func TestDefaultConfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := node.Default()
+	want := config.Default()
 	if !reflect.DeepEqual(normal(got), normal(want)) {
 		t.Errorf("without flags the config is\n%+v\nwant\n%+v", got, want)
 	}
@@ -53,7 +55,7 @@ func TestDefaultConfig(t *testing.T) {
 }
 
 // normal replaces empty lists by nil, so that equal configurations compare as equal.
-func normal(c node.Config) node.Config {
+func normal(c config.Config) config.Config {
 	if len(c.P2P.Bootstrap) == 0 {
 		c.P2P.Bootstrap = nil
 	}
@@ -71,24 +73,24 @@ func normal(c node.Config) node.Config {
 func TestConfigPrecedence(t *testing.T) {
 	rows := []struct {
 		flag, env, file, yaml string
-		value                 func(node.Config) any
+		value                 func(config.Config) any
 	}{
-		{"zone", "MESHD_ZONE", "from-file", "zone: from-file", func(c node.Config) any { return c.Zone }},
-		{"zone-from", "MESHD_ZONE_FROM", "file:from-file", "zone-from: file:from-file", func(c node.Config) any { return c.ZoneFrom }},
-		{"mirror-addr", "MESHD_MIRROR_ADDR", "127.0.0.1:3", "mirror-addr: 127.0.0.1:3", func(c node.Config) any { return c.Mirror.Addr }},
-		{"cache-size", "MESHD_CACHE_SIZE", "3GiB", "cache-size: 3GiB", func(c node.Config) any { return c.Store.CacheSize }},
-		{"cache-low", "MESHD_CACHE_LOW", "3GiB", "cache-low: 3GiB", func(c node.Config) any { return c.Store.CacheLow }},
-		{"min-free", "MESHD_MIN_FREE", "3GiB", "min-free: 3GiB", func(c node.Config) any { return c.Store.MinFree }},
-		{"min-free", "MESHD_MIN_FREE", "3%", "min-free: 3%", func(c node.Config) any { return c.Store.MinFreeShare }},
-		{"free-target", "MESHD_FREE_TARGET", "3GiB", "free-target: 3GiB", func(c node.Config) any { return c.Store.FreeTarget }},
-		{"containerd-content", "MESHD_CONTAINERD_CONTENT", "/from-file", "containerd-content: /from-file", func(c node.Config) any { return c.Store.ContainerdContent }},
-		{"seed-storage", "MESHD_SEED_STORAGE", "s3://from-file", "seed-storage: s3://from-file", func(c node.Config) any { return c.Store.SeedStorage }},
-		{"files-ca", "MESHD_FILES_CA", "from-file", "files-ca: from-file", func(c node.Config) any { return c.Files.CA }},
-		{"scrub-rate", "MESHD_SCRUB_RATE", "3MB/s", "scrub-rate: 3MB/s", func(c node.Config) any { return c.Store.ScrubRate }},
-		{"origin-limit", "MESHD_ORIGIN_LIMIT", "3MB/s", "origin-limit: 3MB/s", func(c node.Config) any { return c.Origin.Limit }},
-		{"bootstrap", "MESHD_BOOTSTRAP", "dns:three", "bootstrap: [dns:three]", func(c node.Config) any { return c.P2P.Bootstrap }},
-		{"registry", "MESHD_REGISTRY", "three=http://h:3", "registry: [{host: three, url: 'http://h:3'}]", func(c node.Config) any { return c.Origin.Registries }},
-		{"proxy-rule", "MESHD_PROXY_RULE", "three=mesh", "proxy-rule: [{host: three, action: mesh}]", func(c node.Config) any { return c.Proxy.Rules }},
+		{"zone", "MESHD_ZONE", "from-file", "zone: from-file", func(c config.Config) any { return c.Zone }},
+		{"zone-from", "MESHD_ZONE_FROM", "file:from-file", "zone-from: file:from-file", func(c config.Config) any { return c.ZoneFrom }},
+		{"mirror-addr", "MESHD_MIRROR_ADDR", "127.0.0.1:3", "mirror-addr: 127.0.0.1:3", func(c config.Config) any { return c.Mirror.Addr }},
+		{"cache-size", "MESHD_CACHE_SIZE", "3GiB", "cache-size: 3GiB", func(c config.Config) any { return c.Store.CacheSize }},
+		{"cache-low", "MESHD_CACHE_LOW", "3GiB", "cache-low: 3GiB", func(c config.Config) any { return c.Store.CacheLow }},
+		{"min-free", "MESHD_MIN_FREE", "3GiB", "min-free: 3GiB", func(c config.Config) any { return c.Store.MinFree }},
+		{"min-free", "MESHD_MIN_FREE", "3%", "min-free: 3%", func(c config.Config) any { return c.Store.MinFreeShare }},
+		{"free-target", "MESHD_FREE_TARGET", "3GiB", "free-target: 3GiB", func(c config.Config) any { return c.Store.FreeTarget }},
+		{"containerd-content", "MESHD_CONTAINERD_CONTENT", "/from-file", "containerd-content: /from-file", func(c config.Config) any { return c.Store.ContainerdContent }},
+		{"seed-storage", "MESHD_SEED_STORAGE", "s3://from-file", "seed-storage: s3://from-file", func(c config.Config) any { return c.Store.SeedStorage }},
+		{"files-ca", "MESHD_FILES_CA", "from-file", "files-ca: from-file", func(c config.Config) any { return c.Files.CA }},
+		{"scrub-rate", "MESHD_SCRUB_RATE", "3MB/s", "scrub-rate: 3MB/s", func(c config.Config) any { return c.Store.ScrubRate }},
+		{"origin-limit", "MESHD_ORIGIN_LIMIT", "3MB/s", "origin-limit: 3MB/s", func(c config.Config) any { return c.Origin.Limit }},
+		{"bootstrap", "MESHD_BOOTSTRAP", "dns:three", "bootstrap: [dns:three]", func(c config.Config) any { return c.P2P.Bootstrap }},
+		{"registry", "MESHD_REGISTRY", "three=http://h:3", "registry: [{host: three, url: 'http://h:3'}]", func(c config.Config) any { return c.Origin.Registries }},
+		{"proxy-rule", "MESHD_PROXY_RULE", "three=mesh", "proxy-rule: [{host: three, action: mesh}]", func(c config.Config) any { return c.Proxy.Rules }},
 	}
 	replace := func(s, to string) string {
 		s = strings.ReplaceAll(s, "from-file", "from-"+to)
@@ -112,7 +114,7 @@ func TestConfigPrecedence(t *testing.T) {
 				}
 			}
 			fromFlag, fromEnv, fromFile := flagOnly(replace(row.file, "flag")), flagOnly(replace(row.file, "env")), flagOnly(row.file)
-			check("nothing", read(), row.value(node.Default()))
+			check("nothing", read(), row.value(config.Default()))
 			check("file", read("--config", file), fromFile)
 			t.Setenv(row.env, replace(row.file, "env"))
 			check("env", read(), fromEnv)
@@ -158,10 +160,10 @@ upload-limit: 100MB/s
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := node.Default()
+	want := config.Default()
 	want.Zone, want.Seed, want.P2P.MeshKey = "fra1", true, "/etc/meshd/mesh.key"
 	want.P2P.Bootstrap = []string{"dns:meshd.example", "file:/etc/meshd/peers;odd"}
-	want.Origin.Registries = []node.Registry{
+	want.Origin.Registries = []origin.Registry{
 		{Host: "docker.io", URL: "https://mirror.example"},
 		{Host: "harbor.example:8443", URL: "https://harbor.example:8443", CA: "/etc/ssl/harbor.pem", Insecure: true},
 		{
@@ -170,7 +172,7 @@ upload-limit: 100MB/s
 		},
 	}
 	for _, s := range []string{"registry-1.docker.io=mesh", `/.*\.corp;x/=refuse`, "example.com:22=direct"} {
-		var r node.ProxyRule
+		var r proxy.Rule
 		if err := r.UnmarshalText([]byte(s)); err != nil {
 			t.Fatal(err)
 		}

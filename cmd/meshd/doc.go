@@ -4,7 +4,7 @@
 // This package parses the command line and calls the packages that do the work:
 //
 //	main.go                all commands, exit codes; help.go groups them for --help
-//	run.go, config.go      meshd run: flags, environment and YAML file become a node.Config
+//	run.go, config.go      meshd run: flags, environment and YAML file become a config.Config
 //	topics.go              the groups of its settings, for --help and docs/configuration.md
 //	client.go              querying the admin API of a node, for most other commands
 //	runcheck.go            meshd run --check
@@ -23,7 +23,7 @@
 // Commands print with safetext.Fprintf, because most of what they show comes from other hosts.
 //
 // A setting is taken from its flag, else from its environment variable (MESHD_*), else from the
-// file, else from node.Default. The program exits with 0 on success, 1 if the work failed, and 2
+// file, else from config.Default. The program exits with 0 on success, 1 if the work failed, and 2
 // if the command line, the environment or the file is wrong. `meshd get` has more codes (package
 // get).
 package main

@@ -141,7 +141,7 @@ func TestIndexesOfManualLeadToEveryPage(t *testing.T) {
 }
 
 func TestWebPageLinksToTheManual(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(moduleRoot, "node", "page", "index.html"))
+	page, err := os.ReadFile(filepath.Join(moduleRoot, "node", "admin", "page", "index.html"))
 	if err != nil {
 		t.Fatal(err)
 	}

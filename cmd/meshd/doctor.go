@@ -8,9 +8,9 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/setup"
-	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/admin/client"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // doctorCommand is `meshd doctor`, which finds mistakes in the setup of a node.
@@ -45,7 +45,7 @@ func (d *doctorCommand) Run(ctx context.Context, std cli.Streams) error {
 
 // checkRow is a check as --json prints it.
 type checkRow struct {
-	node.Check
+	doctor.Check
 	Route *setup.Route `json:"route,omitempty"`
 }
 
@@ -53,7 +53,7 @@ type checkRow struct {
 func (d *doctorCommand) routeRows(ctx context.Context) (rows []checkRow) {
 	runtimes := setup.FindRuntimes(ctx, &d.AdminFlags)
 	if runtimes.NeedRoot {
-		return []checkRow{{Check: node.Check{Level: node.Skipped, What: "route", Found: "run doctor as root to see which pulls use the mesh"}}}
+		return []checkRow{{Check: doctor.Check{Level: doctor.Skipped, What: "route", Found: "run doctor as root to see which pulls use the mesh"}}}
 	}
 	for _, check := range runtimes.CheckPort() {
 		rows = append(rows, checkRow{Check: check})
@@ -65,7 +65,7 @@ func (d *doctorCommand) routeRows(ctx context.Context) (rows []checkRow) {
 }
 
 // report prints the checks, or asJSON with --json. It returns an error if a check failed.
-func (d *doctorCommand) report(std cli.Streams, checks []node.Check, asJSON any) (err error) {
+func (d *doctorCommand) report(std cli.Streams, checks []doctor.Check, asJSON any) (err error) {
 	if d.JSON {
 		err = printJSON(std.Out, asJSON)
 	} else {
@@ -76,7 +76,7 @@ func (d *doctorCommand) report(std cli.Streams, checks []node.Check, asJSON any)
 	}
 	failed := 0
 	for _, c := range checks {
-		if c.Level == node.Fail {
+		if c.Level == doctor.Fail {
 			failed++
 		}
 	}
@@ -86,29 +86,29 @@ func (d *doctorCommand) report(std cli.Streams, checks []node.Check, asJSON any)
 	return nil
 }
 
-func (d *doctorCommand) checks(ctx context.Context) (checks []node.Check) {
+func (d *doctorCommand) checks(ctx context.Context) (checks []doctor.Check) {
 	err := d.Do(ctx, http.MethodGet, "/v1/doctor", nil, &checks)
 	if err == nil {
 		return checks
 	}
 	var refusal *admin.Error
 	if errors.As(err, &refusal) { // the node runs, and its error says what to do
-		return []node.Check{{Level: node.Fail, What: "node", Found: fmt.Sprintf("no checks from %s: %v", d.AdminAddr, err)}}
+		return []doctor.Check{{Level: doctor.Fail, What: "node", Found: fmt.Sprintf("no checks from %s: %v", d.AdminAddr, err)}}
 	}
 	reason := err.Error()
 	if errors.As(err, new(*client.NoNodeError)) {
 		reason = "nothing listens there" // without the advice to run the doctor
 	}
-	down := node.Check{
-		Level: node.Fail, What: "node", Found: fmt.Sprintf("no answer at %s: %s", d.AdminAddr, reason),
+	down := doctor.Check{
+		Level: doctor.Fail, What: "node", Found: fmt.Sprintf("no answer at %s: %s", d.AdminAddr, reason),
 		Do: "start it (sudo systemctl start meshd), or give its --admin-addr; its log says why it stopped",
 	}
 	service, ok := checkStoppedService(ctx, err)
 	if !ok {
-		return []node.Check{down}
+		return []doctor.Check{down}
 	}
-	if service.Level == node.Fail || service.Level == node.Warn {
+	if service.Level == doctor.Fail || service.Level == doctor.Warn {
 		down.Do = "" // starting it would not help
 	}
-	return []node.Check{down, service}
+	return []doctor.Check{down, service}
 }

@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 
-	"github.com/meshd-project/meshd/internal/dockerconfig"
+	"github.com/meshd-project/meshd/internal/runtimes/dockerconfig"
 )
 
 // awaitLogin calls read, which may run a credential helper. It reports a helper that hangs even if

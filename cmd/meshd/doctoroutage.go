@@ -9,10 +9,11 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/setup"
-	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/node"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -42,8 +43,8 @@ func (d *doctorCommand) Validate() error {
 
 // checkOutage prints a check for each image. It returns an error unless all could be pulled.
 func (d *doctorCommand) checkOutage(ctx context.Context, std cli.Streams) error {
-	answers := make([]node.OutageCheck, len(d.Image))
-	checks := make([]node.Check, len(d.Image))
+	answers := make([]api.OutageCheck, len(d.Image))
+	checks := make([]doctor.Check, len(d.Image))
 	runtimes := setup.FindRuntimes(ctx, &d.AdminFlags)
 	for i, image := range d.Image {
 		answer, err := d.checkImage(ctx, runtimes, image)
@@ -57,7 +58,7 @@ func (d *doctorCommand) checkOutage(ctx context.Context, std cli.Streams) error 
 
 // checkImage returns the check for the first runtime that would not get an image. If all would get
 // it, it returns the check for the last one.
-func (d *doctorCommand) checkImage(ctx context.Context, runtimes setup.Runtimes, name string) (c node.OutageCheck, err error) {
+func (d *doctorCommand) checkImage(ctx context.Context, runtimes setup.Runtimes, name string) (c api.OutageCheck, err error) {
 	name, byPath := runtimes.CutNode(name)
 	image, err := preheat.ParseImage(name, oci.DockerHub)
 	if err != nil {
@@ -77,7 +78,7 @@ func (d *doctorCommand) checkImage(ctx context.Context, runtimes setup.Runtimes,
 	if len(routes) == 0 {
 		c, err = d.askOutage(ctx, name, own)
 		if c.AttestationsMissing && runtimes.Docker.NeedsAttestations() {
-			c.Level = node.Fail
+			c.Level = doctor.Fail
 		}
 		return c, err
 	}
@@ -92,7 +93,7 @@ func (d *doctorCommand) checkImage(ctx context.Context, runtimes setup.Runtimes,
 			c.Found += " (" + route.String() + ")"
 		}
 		judgeRoute(&c, route, route.Client == "docker" && runtimes.Docker.NeedsAttestations())
-		if err != nil || c.Level == node.Fail {
+		if err != nil || c.Level == doctor.Fail {
 			break
 		}
 	}
@@ -100,16 +101,16 @@ func (d *doctorCommand) checkImage(ctx context.Context, runtimes setup.Runtimes,
 }
 
 // judgeRoute corrects the node's check for a runtime that would not ask the node for everything.
-func judgeRoute(c *node.OutageCheck, route setup.Route, needsAttestations bool) {
-	fail := func(found, do string) { c.Level, c.Found, c.Do = node.Fail, found, do }
+func judgeRoute(c *api.OutageCheck, route setup.Route, needsAttestations bool) {
+	fail := func(found, do string) { c.Level, c.Found, c.Do = doctor.Fail, found, do }
 	switch {
 	case route.PublicWay.MissesMesh(), route.PublicWay == setup.AfterReload:
 		fail(route.String(), route.Remedy())
-	case c.Level == node.Fail && route.PrivateWay.MissesMesh():
+	case c.Level == doctor.Fail && route.PrivateWay.MissesMesh():
 		fail(c.Found+" ("+route.String()+")", "if the image is private: "+route.Remedy()+"; "+c.Do)
-	case c.Level == node.Fail, !c.Attested, !needsAttestations:
+	case c.Level == doctor.Fail, !c.Attested, !needsAttestations:
 	case c.AttestationsMissing:
-		c.Level = node.Fail
+		c.Level = doctor.Fail
 	case route.LacksReferrers:
 		fail("docker's hosts.toml does not let it ask meshd for referrers", "meshd setup docker")
 	}
@@ -126,10 +127,10 @@ func (d *doctorCommand) authorization(ctx context.Context, image preheat.Image) 
 	return origin.ReadCredentials(ctx, d.Credentials, image.Registry)
 }
 
-func (d *doctorCommand) askOutage(ctx context.Context, name, authorization string) (c node.OutageCheck, err error) {
+func (d *doctorCommand) askOutage(ctx context.Context, name, authorization string) (c api.OutageCheck, err error) {
 	ctx, cancel := context.WithTimeout(ctx, outagePatience)
 	defer cancel()
-	q := node.OutageRequest{Image: name, Platform: d.Platform, Authorization: authorization}
+	q := api.OutageRequest{Image: name, Platform: d.Platform, Authorization: authorization}
 	err = d.Do(ctx, http.MethodPost, "/v1/doctor/outage", q, &c)
 	return c, err
 }

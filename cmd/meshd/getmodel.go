@@ -10,7 +10,7 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/get"
 	"github.com/meshd-project/meshd/internal/textfile"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 

@@ -8,9 +8,10 @@ import (
 	"os"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/fileperm"
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/node"
-	"github.com/meshd-project/meshd/node/trust"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
+	"github.com/meshd-project/meshd/node/mesh/trust"
 )
 
 type keyCommands struct {
@@ -27,7 +28,7 @@ type keyNewCommand struct{}
 
 // Run prints 256 random bits in the format for private networks of libp2p.
 func (keyNewCommand) Run(std cli.Streams) error {
-	key, err := node.NewMeshKey()
+	key, err := p2p.NewMeshKey()
 	if err != nil {
 		return err
 	}
@@ -44,7 +45,7 @@ type keyRotateCommand struct{ keyFile }
 
 // Run adds a new key to the file, before the old one.
 func (k keyRotateCommand) Run(std cli.Streams) error {
-	ids, err := node.RotateMeshKey(k.File)
+	ids, err := p2p.RotateMeshKey(k.File)
 	if err != nil {
 		return adviseSudo(k.File, err)
 	}
@@ -58,7 +59,7 @@ type keyRetireCommand struct{ keyFile }
 
 // Run removes the old key from the file.
 func (k keyRetireCommand) Run(std cli.Streams) error {
-	ids, err := node.RetireMeshKey(k.File)
+	ids, err := p2p.RetireMeshKey(k.File)
 	if err != nil {
 		return adviseSudo(k.File, err)
 	}
@@ -71,7 +72,7 @@ type keyShowCommand struct{ keyFile }
 
 // Run prints the ids of the keys in a file. The first key is the one in use.
 func (k keyShowCommand) Run(std cli.Streams) error {
-	ids, err := node.MeshKeyIDs(k.File)
+	ids, err := p2p.MeshKeyIDs(k.File)
 	if err != nil {
 		return adviseSudo(k.File, err)
 	}
@@ -113,7 +114,7 @@ func (k keyPublicCommand) Run(std cli.Streams) error {
 }
 
 func readOperatorKey(path string) (ed25519.PrivateKey, error) {
-	raw, err := node.ReadSecret(path)
+	raw, err := fileperm.ReadSecret(path)
 	if err != nil {
 		return nil, fmt.Errorf("operator key: %w", adviseSudo(path, err))
 	}

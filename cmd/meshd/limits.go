@@ -8,25 +8,26 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/internal/units"
+	"github.com/meshd-project/meshd/node/admin/api"
 )
 
 // limitsCommand is `meshd limits`, which shows and changes the rate limits of a node.
 type limitsCommand struct {
 	adminFlags
-	Download *node.Rate `placeholder:"RATE" help:"Set the maximum download rate from peers and registries together, such as 100MB/s. 0 means no limit."`
-	Upload   *node.Rate `placeholder:"RATE" help:"Set the maximum upload rate to peers. 0 means no limit."`
-	Origin   *node.Rate `placeholder:"RATE" help:"Set the maximum download rate from all registries together. 0 means no limit."`
-	JSON     bool       `name:"json" help:"Print the limits as JSON."`
+	Download *units.Rate `placeholder:"RATE" help:"Set the maximum download rate from peers and registries together, such as 100MB/s. 0 means no limit."`
+	Upload   *units.Rate `placeholder:"RATE" help:"Set the maximum upload rate to peers. 0 means no limit."`
+	Origin   *units.Rate `placeholder:"RATE" help:"Set the maximum download rate from all registries together. 0 means no limit."`
+	JSON     bool        `name:"json" help:"Print the limits as JSON."`
 }
 
 // Run changes the node's limits that have a flag on the command line, and then prints all limits.
 func (l *limitsCommand) Run(ctx context.Context, std cli.Streams) error {
 	method, change := http.MethodGet, any(nil)
 	if l.Download != nil || l.Upload != nil || l.Origin != nil {
-		method, change = http.MethodPut, node.LimitsChange{Download: l.Download, Upload: l.Upload, Origin: l.Origin}
+		method, change = http.MethodPut, api.LimitsChange{Download: l.Download, Upload: l.Upload, Origin: l.Origin}
 	}
-	var now node.LimitsAnswer
+	var now api.LimitsAnswer
 	if err := l.Do(ctx, method, "/v1/limits", change, &now); err != nil {
 		return fmt.Errorf("limits of the node at %s: %w", l.AdminAddr, err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/setup"
 	"github.com/meshd-project/meshd/cmd/meshd/sim"
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // Exit codes of the program.
@@ -120,9 +120,9 @@ func usageError(std cli.Streams, err error) int {
 	return exitUsage
 }
 
-// newParser returns the command line parser. Default values come from node.Default.
+// newParser returns the command line parser. Default values come from config.Default.
 func newParser(cmds *commands, std cli.Streams, exit func(int)) (*kong.Kong, error) {
-	defaults := node.Default()
+	defaults := config.Default()
 	cmds.Run.Node, cmds.Run.MinFree = nodeFlags(defaults), minFree{defaults.Store.MinFree, defaults.Store.MinFreeShare}
 	return kong.New(cmds, append(valueMappers(),
 		kong.Name("meshd"),
@@ -142,7 +142,7 @@ func newParser(cmds *commands, std cli.Streams, exit func(int)) (*kong.Kong, err
 }
 
 // settingsWith returns the settings that `meshd run` has with some flags.
-func settingsWith(flags []string) (node.Config, error) {
+func settingsWith(flags []string) (config.Config, error) {
 	var cmds commands
 	parser, err := newParser(&cmds, cli.Streams{Out: io.Discard, Err: io.Discard}, func(int) {})
 	if err == nil {

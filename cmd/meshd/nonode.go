@@ -7,8 +7,9 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/unit"
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/node/admin/client"
+	"github.com/meshd-project/meshd/node/admin/doctor"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // restartAfterFault is the advice for a service that cannot start.
@@ -16,7 +17,7 @@ const restartAfterFault = "correct that, then: sudo systemctl restart meshd"
 
 // checkStoppedService examines the systemd service, if err says that nothing listens at its admin
 // address or at the default one. ok is false if the service has nothing to do with err.
-func checkStoppedService(ctx context.Context, err error) (c node.Check, ok bool) {
+func checkStoppedService(ctx context.Context, err error) (c doctor.Check, ok bool) {
 	var noNode *client.NoNodeError
 	if !errors.As(err, &noNode) {
 		return c, false
@@ -26,19 +27,19 @@ func checkStoppedService(ctx context.Context, err error) (c node.Check, ok bool)
 		return c, false
 	}
 	addr := adminAddrOf(service)
-	if noNode.Addr != addr && noNode.Addr != node.Default().Admin.Addr {
+	if noNode.Addr != addr && noNode.Addr != config.Default().Admin.Addr {
 		return c, false
 	}
 	c.What = "service"
 	switch result := service.Check(ctx); {
 	case result.Fault != "":
-		c.Level, c.Found, c.Do = node.Fail, "cannot start: "+result.Fault, restartAfterFault
+		c.Level, c.Found, c.Do = doctor.Fail, "cannot start: "+result.Fault, restartAfterFault
 	case noNode.Addr != addr:
-		c.Level, c.Found, c.Do = node.Warn, "has another admin address", "give --admin-addr "+addr
+		c.Level, c.Found, c.Do = doctor.Warn, "has another admin address", "give --admin-addr "+addr
 	case result.Unchecked != "":
-		c.Level, c.Found, c.Do = node.Skipped, "is not checked completely", result.Unchecked
+		c.Level, c.Found, c.Do = doctor.Skipped, "is not checked completely", result.Unchecked
 	default:
-		c.Level, c.Found = node.OK, "has valid settings"
+		c.Level, c.Found = doctor.OK, "has valid settings"
 	}
 	return c, true
 }
@@ -49,13 +50,13 @@ func adminAddrOf(service unit.Service) string {
 	if file, err := readConfig(service.Setting("config")); err == nil && file.values["admin-addr"] != nil {
 		inFile = file.values["admin-addr"].Value
 	}
-	return cmp.Or(service.Setting("admin-addr"), inFile, node.Default().Admin.Addr)
+	return cmp.Or(service.Setting("admin-addr"), inFile, config.Default().Admin.Addr)
 }
 
 // explainStoppedService adds to the error of a command why the service does not respond, if it can tell.
 func explainStoppedService(ctx context.Context, err error) error {
 	c, ok := checkStoppedService(ctx, err)
-	if !ok || c.Level == node.OK || c.Level == node.Skipped {
+	if !ok || c.Level == doctor.OK || c.Level == doctor.Skipped {
 		return err
 	}
 	return errors.Join(err, safetext.Block("The service "+c.Found+"\n-> "+c.Do))

@@ -11,7 +11,7 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/unit"
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/internal/fileperm/permtest"
-	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 // Root can read any key, so only a check as the service's user finds a wrong owner.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/node/admin"
-	"github.com/meshd-project/meshd/node/page"
+	"github.com/meshd-project/meshd/node/admin/page"
 )
 
 // pageCommand is `meshd page`, which serves the node's web page with the rights of the admin token.

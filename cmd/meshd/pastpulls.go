@@ -14,8 +14,7 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/units"
-	"github.com/meshd-project/meshd/node"
-	"github.com/meshd-project/meshd/node/history"
+	"github.com/meshd-project/meshd/node/admin/history"
 )
 
 // past prints the pulls since a time, the newest first.
@@ -31,7 +30,7 @@ func (p *pullsCommand) past(ctx context.Context, std cli.Streams) error {
 	return show(ctx, std, &p.adminFlags, p.JSON, "/v1/pulls/past?"+query.Encode(), printPastPulls)
 }
 
-func printPastPulls(w io.Writer, pulls []node.PastPull) {
+func printPastPulls(w io.Writer, pulls []history.Pull) {
 	if len(pulls) == 0 {
 		fmt.Fprintln(w, "None.")
 		return
@@ -67,7 +66,7 @@ func sharesText(disk, ownZone, otherZones, registry int64) string {
 }
 
 // waitsText says for which sources the client waited, the longest wait first.
-func waitsText(waits []node.Wait) string {
+func waitsText(waits []history.Wait) string {
 	names := map[string]string{"origin": "registry", "peers": "peers (not delivered)", "": "missing data"}
 	var out []string
 	for _, w := range waits {
@@ -80,7 +79,7 @@ func waitsText(waits []node.Wait) string {
 	return cmp.Or(strings.Join(out, ", "), "-")
 }
 
-func resultText(p *node.PastPull) string {
+func resultText(p *history.Pull) string {
 	text := string(p.Result)
 	if p.Unchecked {
 		text = uncheckedText(p)
@@ -104,7 +103,7 @@ func resultText(p *node.PastPull) string {
 }
 
 // uncheckedText returns the result of a pull that the registry has not confirmed.
-func uncheckedText(p *node.PastPull) string {
+func uncheckedText(p *history.Pull) string {
 	text := "unchecked"
 	if p.Result != history.Done {
 		text = string(p.Result) + ", unchecked"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/exchange"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/admin/history"
 )
 
 func TestParseSince(t *testing.T) {
@@ -36,11 +36,11 @@ func TestParseSince(t *testing.T) {
 func TestPrintPastPulls(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local)
 	var out strings.Builder
-	printPastPulls(&out, []node.PastPull{
-		{Image: "docker.io/library/app\n:v2", Started: at, Seconds: 61.2, Result: "failed", Status: 504, Cause: "no data in time", Waited: []node.Wait{{Seconds: 60}}},
+	printPastPulls(&out, []history.Pull{
+		{Image: "docker.io/library/app\n:v2", Started: at, Seconds: 61.2, Result: "failed", Status: 504, Cause: "no data in time", Waited: []history.Wait{{Seconds: 60}}},
 		{
 			Image: "docker.io/library/app:v1", Started: at, Seconds: 130, Result: "ok", Slow: true,
-			BytesIn: exchange.Sources{Zone: 30 << 20, Origin: 10 << 20}, Waited: []node.Wait{{Source: "zone", Host: "web-7", Seconds: 100}, {Source: "origin", Seconds: 1.25}},
+			BytesIn: exchange.Sources{Zone: 30 << 20, Origin: 10 << 20}, Waited: []history.Wait{{Source: "zone", Host: "web-7", Seconds: 100}, {Source: "origin", Seconds: 1.25}},
 		},
 	})
 	want := `
@@ -58,14 +58,14 @@ func TestBytesThatWerePassedOnAreNoSecondCopy(t *testing.T) {
 		"": "ok", "passed_on": "ok, passed on", "peers_late": "ok, second copy (peers late)",
 		"probe": "ok, second copy (probe of the registry's speed)",
 	} {
-		if got := resultText(&node.PastPull{Result: "ok", SecondCopy: reason}); got != want {
+		if got := resultText(&history.Pull{Result: "ok", SecondCopy: reason}); got != want {
 			t.Errorf("reason %q: got %q, want %q", reason, got, want)
 		}
 	}
 }
 
 func TestUncheckedPullIsNotCalledOK(t *testing.T) {
-	for want, pull := range map[string]node.PastPull{
+	for want, pull := range map[string]history.Pull{
 		"unchecked (record 2h old)": {Result: "ok", Unchecked: true, RecordAge: 7200},
 		"unchecked, slow":           {Result: "ok", Unchecked: true, Slow: true},
 		"running, unchecked":        {Result: "running", Unchecked: true},

@@ -6,13 +6,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/admin/api"
 )
 
 func TestPrintPeers(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	var out strings.Builder
-	peers := []node.Peer{
+	peers := []api.Peer{
 		{Host: "web-2", Version: "v1.2.3", Zone: "fra1", Connected: true, RTT: 0.314, Speed: 50 << 20, DataAddr: "10.0.0.2:65004"},
 		{Zone: "fra1", RTT: 12, Estimated: true, DataAddr: "[fd00::1]:65004", LastSeen: now.Add(-40 * time.Second)},
 		{Host: "db-1", Version: "v1.2.3", Zone: "ams2", Gone: true, LastSeen: now.Add(-90*time.Minute - time.Millisecond), RTT: 3},

@@ -10,7 +10,8 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/units"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/seed/preheat"
 )
 
 type pinCommands struct {
@@ -34,12 +35,12 @@ func (p *pinAddCommand) Run(ctx context.Context, std cli.Streams) error {
 	if p.For > 0 {
 		body["for"] = time.Duration(p.For).String()
 	}
-	var pin node.Pin
+	var pin api.Pin
 	if err := p.Do(ctx, http.MethodPost, "/v1/pins", body, &pin); err != nil {
 		return fmt.Errorf("pin %s: %w", p.Image, err)
 	}
 	if p.Wait {
-		job, err := p.awaitPreheat(ctx, node.PreheatJob{ID: pin.Job}, func(node.PreheatJob) {})
+		job, err := p.awaitPreheat(ctx, preheat.Job{ID: pin.Job}, func(preheat.Job) {})
 		if err != nil {
 			return err
 		}
@@ -84,7 +85,7 @@ type pinLsCommand struct {
 
 // Run lists the pins.
 func (p *pinLsCommand) Run(ctx context.Context, std cli.Streams) error {
-	return show(ctx, std, &p.adminFlags, p.JSON, "/v1/pins", func(w io.Writer, pins []node.Pin) {
+	return show(ctx, std, &p.adminFlags, p.JSON, "/v1/pins", func(w io.Writer, pins []api.Pin) {
 		fmt.Fprintln(w, "IMAGE\tHERE\tMISSING\tUNTIL")
 		for _, pin := range pins {
 			until := "unpinned"

@@ -8,7 +8,7 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/seed/preheat"
 )
 
 // maxBars is the most progress bars on a screen. Further layers count in the bar of their image.
@@ -27,7 +27,7 @@ func newPreheatBars(w io.Writer) *preheatBars {
 }
 
 // show updates the bars of a job.
-func (b *preheatBars) show(j node.PreheatJob) {
+func (b *preheatBars) show(j preheat.Job) {
 	if b == nil {
 		return
 	}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/node"
-	"github.com/meshd-project/meshd/node/trust"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/mesh/trust"
 )
 
 // revokeCommand is `meshd revoke`, which excludes peers from the mesh or reinstates them.
@@ -40,7 +40,7 @@ func (r *revokeCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	var now node.Revoked
+	var now api.Revoked
 	if err := r.Do(ctx, http.MethodGet, "/v1/revoked", nil, &now); err != nil {
 		return fmt.Errorf("get the revocation list from the node at %s: %w", r.AdminAddr, err)
 	}
@@ -52,7 +52,7 @@ func (r *revokeCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	if err := r.Do(ctx, http.MethodPut, "/v1/revoked", node.RevokedList{List: string(signed)}, &now); err != nil {
+	if err := r.Do(ctx, http.MethodPut, "/v1/revoked", api.RevokedList{List: string(signed)}, &now); err != nil {
 		return fmt.Errorf("publish the revocation list at the node at %s: %w", r.AdminAddr, err)
 	}
 	if _, err := safetext.Fprintf(std.Out, "%d revoked; the node is publishing the list (serial %d)\n", len(now.Peers), now.Serial); err != nil {
@@ -79,7 +79,7 @@ func (r *revokeCommand) warnIfSelf(ctx context.Context, std cli.Streams, peers [
 // next returns the revocation list that follows the present one (now): with the changes that the
 // command line asks for, and a higher serial. It fails if the present list was not signed with the
 // operator's key.
-func (r *revokeCommand) next(now node.Revoked, key ed25519.PrivateKey, peers []peer.ID) (trust.List, error) {
+func (r *revokeCommand) next(now api.Revoked, key ed25519.PrivateKey, peers []peer.ID) (trust.List, error) {
 	list := trust.List{Serial: max(now.Serial+1, uint64(time.Now().UnixMilli()))}
 	if now.List != "" {
 		old, err := trust.Parse([]byte(now.List), key.Public().(ed25519.PublicKey))

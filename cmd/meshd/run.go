@@ -17,11 +17,12 @@ import (
 	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/admin/api"
 	"github.com/meshd-project/meshd/node/config"
 )
 
-// runCommand is `meshd run`. The flags of a node are described at node.Config; the keys of the YAML file
-// are the names of the flags.
+// runCommand is `meshd run`. The flags of a node are described at config.Config; the keys of the
+// YAML file are the names of the flags.
 type runCommand struct {
 	Config    configFlag `env:"MESHD_CONFIG" placeholder:"FILE" help:"YAML file with settings. Its keys are the names of the other settings, without the leading dashes."`
 	Node      nodeFlags  `embed:""`
@@ -31,8 +32,8 @@ type runCommand struct {
 	Check     bool       `help:"Check the settings, and the files and addresses that they name, then exit. The exit code is 0 if a node can start, 1 if it cannot, and 2 if a setting is invalid. The check changes nothing and is safe while a node is running."`
 }
 
-// nodeFlags is a node.Config without its methods, because kong would call Validate too early.
-type nodeFlags node.Config
+// nodeFlags is a config.Config without its methods, because kong would call Validate too early.
+type nodeFlags config.Config
 
 // useAsDefaults makes the current values of the flags of `meshd run` their defaults, unless a
 // flag's tag has a default.
@@ -61,8 +62,8 @@ func runFlags(app *kong.Application) []*kong.Flag {
 }
 
 // config returns the configuration of the node.
-func (r *runCommand) config() node.Config {
-	c := node.Config(r.Node)
+func (r *runCommand) config() config.Config {
+	c := config.Config(r.Node)
 	c.Store.MinFree, c.Store.MinFreeShare = r.MinFree.size, r.MinFree.share
 	return c
 }
@@ -109,7 +110,7 @@ func (r *runCommand) Run(ctx context.Context, std cli.Streams, env environment, 
 	return nil
 }
 
-func (r *runCommand) run(ctx context.Context, c node.Config, std cli.Streams, env environment) error {
+func (r *runCommand) run(ctx context.Context, c config.Config, std cli.Streams, env environment) error {
 	if err := c.Validate(); err != nil {
 		return cli.Usagef("%w", err)
 	}
@@ -132,7 +133,7 @@ func (r *runCommand) run(ctx context.Context, c node.Config, std cli.Streams, en
 
 // nodeAnswers reports whether a node is running at the admin address.
 func (r *runCommand) nodeAnswers(ctx context.Context) bool {
-	var s node.Status
+	var s api.Status
 	flags := cli.AdminFlags{AdminAddr: r.Node.Admin.Addr, AdminTokenFile: r.Node.Admin.TokenFile, DataDir: r.Node.DataDir}
 	return flags.Do(ctx, http.MethodGet, "/v1/status", nil, &s) == nil && s.PeerID != ""
 }

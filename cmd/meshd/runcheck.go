@@ -11,23 +11,24 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/unit"
 	"github.com/meshd-project/meshd/internal/safetext"
+	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/node/config"
 )
 
 // check is `meshd run --check`. It prints what it has read, whether a node can start with that, and
 // what the operator may not have meant.
-func check(ctx context.Context, c node.Config, std cli.Streams) error {
+func check(ctx context.Context, c config.Config, std cli.Streams) error {
 	safetext.Fprintf(std.Out, "Checking as user %s: %s.\n", currentUserName(), sourceText(c.Source))
 	if err := node.CheckConfig(c); err != nil {
 		return err
 	}
-	for _, warning := range node.Doubts(c) {
+	for _, warning := range node.Warnings(c) {
 		safetext.Fprintf(std.Err, "warning: %s\n", c.Source.Fault(warning))
 	}
 	for _, limit := range []struct {
 		flag string
-		rate node.Rate
+		rate units.Rate
 	}{{"--download-limit", c.Exchange.DownloadLimit}, {"--upload-limit", c.Exchange.UploadLimit}, {"--origin-limit", c.Origin.Limit}} {
 		if limit.rate > 0 {
 			safetext.Fprintf(std.Out, "%s is %s.\n", c.Source.Keys(limit.flag), limit.rate.Both())

@@ -66,8 +66,8 @@ func TestSourceAvoidsKnownMistakes(t *testing.T) {
 		exempt  []string
 	}{
 		{"use TrimLeft or TrimRight to remove a prefix or suffix", regexp.MustCompile(`\.Trim(Left|Right)\([^,]+, "[a-zA-Z/:][^"]+"\)`), nil},
-		{"use weak hashes", regexp.MustCompile(`"crypto/(md5|sha1|des|rc4)"`), []string{"cmd/meshd/", "mirror/hub/", "internal/verified/", "seed/file/", "seed/harbor/webhook.go"}}, // users may check files with old digests; git names files by SHA-1; Nexus signs with HMAC-SHA1
-		{"disable the verification of certificates", regexp.MustCompile(`InsecureSkipVerify: +[^f]|InsecureSkipVerify =`), []string{"seed/origin/certificates.go"}},
+		{"use weak hashes", regexp.MustCompile(`"crypto/(md5|sha1|des|rc4)"`), []string{"cmd/meshd/", "mirror/hub/", "mirror/internal/verified/", "mirror/origin/file/", "seed/harbor/webhook.go"}}, // users may check files with old digests; git names files by SHA-1; Nexus signs with HMAC-SHA1
+		{"disable the verification of certificates", regexp.MustCompile(`InsecureSkipVerify: +[^f]|InsecureSkipVerify =`), []string{"mirror/origin/certificates.go"}},
 		{"compare secrets in variable time", regexp.MustCompile(`(?i)(token|password|secret) == [a-z.]*(token|password|secret)\b`), nil},
 	}
 	err := filepath.WalkDir(moduleRoot, func(path string, d fs.DirEntry, err error) error {

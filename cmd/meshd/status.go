@@ -11,7 +11,10 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/units"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/admin/history"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
+	"github.com/meshd-project/meshd/seed/storage"
 )
 
 // statusCommand is `meshd status`, which shows what a node is doing.
@@ -29,7 +32,7 @@ func (s *statusCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err := show(ctx, std, &s.adminFlags, s.JSON, path, printStatus); err != nil || s.JSON {
 		return err
 	}
-	return show(ctx, std, &s.adminFlags, false, "/v1/pulls", func(w io.Writer, now node.Pulls) {
+	return show(ctx, std, &s.adminFlags, false, "/v1/pulls", func(w io.Writer, now api.Pulls) {
 		if len(now.Pulls) > 0 {
 			fmt.Fprintln(w)
 			printArriving(w, now.Pulls)
@@ -38,7 +41,7 @@ func (s *statusCommand) Run(ctx context.Context, std cli.Streams) error {
 }
 
 // printStatus prints a verdict, and the status as a table, without the rows that have nothing to say.
-func printStatus(w io.Writer, s node.Status) {
+func printStatus(w io.Writer, s api.Status) {
 	printVerdict(w, &s)
 	fmt.Fprintln(w)
 	for _, row := range []struct {
@@ -80,7 +83,7 @@ func printStatus(w io.Writer, s node.Status) {
 	printHistory(w, &s.History)
 }
 
-func meshKeysText(keys []node.MeshKey) string {
+func meshKeysText(keys []p2p.MeshKey) string {
 	var words []string
 	for _, k := range keys {
 		words = append(words, fmt.Sprintf("%s (%d connections)", k.ID, k.Connections))
@@ -88,7 +91,7 @@ func meshKeysText(keys []node.MeshKey) string {
 	return cmp.Or(strings.Join(words, ", "), "none: this node does not connect to other hosts")
 }
 
-func healthText(h node.BucketHealth) string {
+func healthText(h storage.Health) string {
 	if h.Problem == "" {
 		return "works"
 	}
@@ -100,10 +103,10 @@ func healthText(h node.BucketHealth) string {
 }
 
 // printHistory says what clients on this host pulled lately.
-func printHistory(w io.Writer, h *node.History) {
+func printHistory(w io.Writer, h *api.History) {
 	for _, row := range []struct {
 		name string
-		node.Total
+		history.Total
 	}{{"last 24 hours", h.Day}, {"last 30 days", h.Month}} {
 		safetext.Fprintf(w, "%s\t%s pulled, %s from registries; %d pulls, %d failed, %d slow\n", row.name,
 			units.Rounded(row.Pulled), units.Rounded(row.Origin), row.Pulls, row.Failed, row.Slow)

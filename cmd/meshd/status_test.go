@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/admin/api"
 )
 
 // Alerts send people to meshd status: it says why blobs are not kept, how the bucket is, and which pulls
 // failed.
 func TestStatusShowsTrouble(t *testing.T) {
-	var st node.Status
+	var st api.Status
 	if err := json.Unmarshal([]byte(`{
 		"peer_id": "x", "bytes_in": {}, "bytes_out": {}, "store": {}, "verdict": {},
 		"not_kept": {"why": "the disk is full", "do": "free some space", "since": "2026-01-02T03:04:05Z"},

@@ -23,12 +23,12 @@ var topics = []struct {
 	{
 		title: "Joining a mesh",
 		flags: []string{"mesh-key", "bootstrap", "allow-peers", "operator-public"},
-		pages: []string{"docs/mesh.md", "docs/membership.md"},
+		pages: []string{"docs/mesh.md"},
 	},
 	{
 		title: "Connections between nodes",
 		flags: []string{"p2p-addr", "data-addr", "advertise-addr", "advertise-data-port", "data-plaintext"},
-		pages: []string{"docs/ports.md", "docs/mesh.md"},
+		pages: []string{"docs/mesh.md"},
 	},
 	{
 		title: "Zones",
@@ -48,12 +48,12 @@ var topics = []struct {
 	{
 		title: "Bandwidth",
 		flags: []string{"download-limit", "upload-limit", "origin-limit", "wait-for-peers"},
-		pages: []string{"docs/limits.md", "docs/pulls.md"},
+		pages: []string{"docs/limits.md", "docs/slow-pulls.md"},
 	},
 	{
 		title: "Registries",
 		flags: []string{"registry", "default-registry", "mirrors-from", "setup-dir", "host-resolv-conf", "tag-ttl", "tag-share", "access-ttl", "refusal-ttl"},
-		pages: []string{"docs/registries.md", "docs/mirrors.md"},
+		pages: []string{"docs/registries.md"},
 	},
 	{
 		title: "Registry outages",
@@ -73,7 +73,7 @@ var topics = []struct {
 	{
 		title: "Webhooks",
 		flags: []string{"preheat-addr", "preheat-auth", "preheat-cert", "preheat-key", "preheat-rule", "preheat-platform"},
-		pages: []string{"docs/webhooks.md"},
+		pages: []string{"docs/preheat.md"},
 	},
 	{
 		title: "Models and files",

@@ -14,7 +14,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/meshd-project/meshd/internal/units"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // valueMappers make kong read values as people type them, on the command line, in the environment
@@ -29,12 +29,12 @@ func valueMappers() []kong.Option {
 	lists := listMapper(kong.NewRegistry().RegisterDefaults().
 		RegisterKind(reflect.String, text).
 		RegisterType(reflect.TypeFor[time.Duration](), duration).
-		RegisterType(reflect.TypeFor[node.Registry](), kong.MapperFunc(decodeRegistry)))
+		RegisterType(reflect.TypeFor[origin.Registry](), kong.MapperFunc(decodeRegistry)))
 	return []kong.Option{
 		kong.KindMapper(reflect.String, text),
 		kong.KindMapper(reflect.Slice, lists),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), duration),
-		kong.TypeMapper(reflect.TypeFor[node.Registry](), kong.MapperFunc(decodeRegistry)),
+		kong.TypeMapper(reflect.TypeFor[origin.Registry](), kong.MapperFunc(decodeRegistry)),
 		kong.NamedMapper("lower", kong.MapperFunc(decodeLower)),
 		kong.NamedMapper("commas", kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
 			var value string
@@ -63,7 +63,7 @@ func decodeRegistry(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err := ctx.Scan.PopValueInto("registry", &value); err != nil {
 		return err
 	}
-	r, err := node.ParseRegistry(value)
+	r, err := origin.ParseRegistry(value)
 	for _, path := range []*string{&r.CA, &r.Cert, &r.Key, &r.Credentials} {
 		if err == nil {
 			*path, err = expandHome(*path)
@@ -94,7 +94,7 @@ func decodeLower(ctx *kong.DecodeContext, target reflect.Value) error {
 
 // minFree is disk space: a size, or a share of the disk such as 15%.
 type minFree struct {
-	size  node.Bytes
+	size  units.Bytes
 	share float64 // 0 to 1; 0: size counts
 }
 

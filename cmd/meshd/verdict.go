@@ -9,7 +9,8 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // aloneTimeout is how long a command waits for the reason why the node is alone. The node takes 2 s
@@ -25,7 +26,7 @@ const noTroubleFound = "A quick check found no trouble. `meshd doctor` checks th
 
 // printVerdict prints the first lines of `meshd status`: the size of the mesh, the share of bytes
 // from peers, and any trouble.
-func printVerdict(w io.Writer, s *node.Status) {
+func printVerdict(w io.Writer, s *api.Status) {
 	safetext.Fprintf(w, "%s %s\n", cli.MeshSize(s), peerShareText(s))
 	alone := s.Verdict.Alone
 	troubles := troublesOf(s)
@@ -44,7 +45,7 @@ func printVerdict(w io.Writer, s *node.Status) {
 	}
 }
 
-func peerShareText(s *node.Status) string {
+func peerShareText(s *api.Status) string {
 	fromPeers := s.BytesIn.Zone + s.BytesIn.OtherZone
 	all := fromPeers + s.BytesIn.Origin
 	if all == 0 {
@@ -54,7 +55,7 @@ func peerShareText(s *node.Status) string {
 }
 
 // troublesOf returns the problems in the verdict, and those in other fields of the status.
-func troublesOf(s *node.Status) []string {
+func troublesOf(s *api.Status) []string {
 	troubles := s.Verdict.Trouble
 	if s.Lost > 0 {
 		troubles = append(troubles, fmt.Sprintf("lost hosts: %d (meshd fleet names them)", s.Lost))
@@ -67,11 +68,11 @@ func troublesOf(s *node.Status) []string {
 
 // isMistake reports whether the node is alone although it should not be. alone is the node's
 // reason, nil if it has peers.
-func isMistake(alone *node.Check) bool { return alone != nil && alone.Level != node.OK }
+func isMistake(alone *doctor.Check) bool { return alone != nil && alone.Level != doctor.OK }
 
 // printAlone prints the doctor's reason why a node is alone. If that may be on purpose, it prints
 // only how to get peers.
-func printAlone(w io.Writer, alone *node.Check) {
+func printAlone(w io.Writer, alone *doctor.Check) {
 	if isMistake(alone) {
 		safetext.Fprintf(w, "Trouble: no peer is connected. %s: %s\n", alone.What, alone.Found)
 	}
@@ -81,7 +82,7 @@ func printAlone(w io.Writer, alone *node.Check) {
 }
 
 // whyAlone asks the node why no peer is connected, and returns nil if one is.
-func (f *adminFlags) whyAlone(ctx context.Context) (alone *node.Check, err error) {
+func (f *adminFlags) whyAlone(ctx context.Context) (alone *doctor.Check, err error) {
 	ctx, cancel := context.WithTimeout(ctx, aloneTimeout)
 	defer cancel()
 	err = f.Do(ctx, http.MethodGet, "/v1/doctor/alone", nil, &alone)

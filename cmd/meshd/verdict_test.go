@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/admin/api"
 )
 
 func TestVerdictClaimsOnlyWhatTheNodeKnows(t *testing.T) {
@@ -29,7 +29,7 @@ func TestVerdictClaimsOnlyWhatTheNodeKnows(t *testing.T) {
 		{"alone without a reason", `{"members": 1, "verdict": {}}`, "This host is alone." + idle + "\n" + aloneForUnknownReason},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			var s node.Status
+			var s api.Status
 			if err := json.Unmarshal([]byte(row.status), &s); err != nil {
 				t.Fatal(err)
 			}

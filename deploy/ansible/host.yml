@@ -77,8 +77,6 @@
     runuser -u meshd -- meshd run --check
     --config /etc/meshd/meshd.yaml --data-dir /var/lib/meshd --mesh-key /etc/meshd/mesh.key
   changed_when: false
-  register: check
-  failed_when: check.rc != 0 and 'unknown flag --check' not in check.stderr # of an older meshd
 
 - name: Start meshd # returns when clients can pull
   ansible.builtin.systemd:

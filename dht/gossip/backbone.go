@@ -43,7 +43,7 @@ func (b *backboneSub) elect(ctx context.Context, eg *errgroup.Group) ([]peer.ID,
 		if b.sub != nil {
 			return watched, nil
 		}
-		sub, err := b.g.backbone.Subscribe(pubsub.WithBufferSize(512))
+		sub, err := b.g.backbone.Subscribe(pubsub.WithBufferSize(maxUnread))
 		if err != nil {
 			return nil, err
 		}

@@ -7,7 +7,7 @@
 //	                                             announce it, most wait (announceDelay)
 //	runPublisher, publishQueued     announce.go  publishes a have message in the zone's topic,
 //	                                             unless enough other members have done so
-//	validate, read                  pubsub.go    at another node: check it, pass it on
+//	screen, read                    pubsub.go    at another node: check it, pass it on
 //	handleHave                      announce.go  records the holder in holdings; a relay also
 //	                                             queues the message for the other topic
 //	enqueueForward, publishForwards backbone.go  relay to backbone, and from there to other zones
@@ -20,7 +20,7 @@
 //
 //	gossip.go      Config, Gossip, New, Run
 //	message.go     the wire format
-//	pubsub.go      topics and validation (limits.go: what a neighbour may forward)
+//	pubsub.go      topics, and checks of messages (limits.go: what a neighbour may forward)
 //	presence.go    describe this node, keep track of the others
 //	members.go     the table of members
 //	hello.go       exchange members with a new peer (roster.go: which ones)
@@ -35,7 +35,7 @@
 //	query.go       questions of other packages
 //	callbacks.go   call those of Config
 //	coordinate.go  network coordinates on the wire
-//	traffic.go     counters (protection.go: what else pubsub tells us)
+//	traffic.go     counters (tracer.go: what else pubsub tells us)
 //
 // # Topics
 //
@@ -55,8 +55,8 @@
 // In a large mesh few nodes are connected to a member, and a silent one is forgotten only after
 // hours. So the 2*Config.Relays nodes just below a member in rank report it when their connection
 // to it stays lost. All nodes then set Member.Reported until the member speaks again, and package
-// node/topology stops using it. Reports about relays go to all zones. Seeds are not reported, because
-// all nodes are connected to them.
+// node/mesh/topology stops using it. Reports about relays go to all zones. Seeds are not reported,
+// because all nodes are connected to them.
 //
 // A report may be wrong. A member that hears one about itself, or a goodbye in its name, sends a
 // presence within 1.5 s. If it was cut off, a watcher tells it on a stream of /meshd/reported/V
@@ -82,7 +82,7 @@
 // A presence with 0 milliseconds and without flag 4 is a report that the member is missing. Its seq
 // is the time on the member's clock at which the watcher lost it.
 //
-// The address /p2p-circuit means that members cannot dial the node (see node/reach).
+// The address /p2p-circuit means that members cannot dial the node (see node/mesh/reach).
 //
 // Messages are not signed: connections are authenticated, and all members have the mesh key. A
 // message's id is the hash of topic and body. So pubsub drops the same message from several
@@ -93,7 +93,7 @@
 // What a connected peer says about itself is never overridden by messages of other nodes, except
 // for its coordinate and whether it is a relay, which change over time. Messages about this node
 // are ignored. A coordinate's components must be within 10 s and its error between 0 and 1.5. This
-// package does not judge whether it is true; see node/topology.
+// package does not judge whether it is true; see node/mesh/topology.
 //
 // # Hello
 //
@@ -107,8 +107,10 @@
 //
 // # Limits
 //
-// A message has at most 4 KiB, a hello 64 KiB. A neighbour may forward 100 messages a second,
-// with bursts of 500; more are dropped. Of these, 40 a second may be reports.
+// A message has at most 4 KiB, a hello 64 KiB. A neighbour may forward 100 new messages a second,
+// with bursts of 500. Of these, 40 a second may be reports. Copies of known messages do not count.
+// Messages above the limit are dropped before pubsub sees them, so they can still come from another
+// neighbour, or later from the same one.
 //
 // A zone hears of the same blob and state at most three times a minute, the backbone once. If
 // three members have announced within 15 minutes that they hold a blob, other members do not

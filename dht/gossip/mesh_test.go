@@ -162,7 +162,7 @@ func TestGossipAcrossZones(t *testing.T) {
 			}
 		}
 		time.Sleep(20 * time.Second)
-		for i, n := range nodes { // as node/topology does: connect the relays with each other and with their zones
+		for i, n := range nodes { // as node/mesh/topology does: connect the relays with each other and with their zones
 			for j, m := range nodes[:i] {
 				if n.Relay() && m.Relay() && n.zones()[m.host.ID()] != "" || i/perZone == j/perZone && (n.Relay() || m.Relay()) {
 					n.connect(t, m)

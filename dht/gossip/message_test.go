@@ -100,7 +100,7 @@ func TestMessageRoundTrip(t *testing.T) {
 	})
 }
 
-// Released nodes read and write the same bytes.
+// GreetOutdated relies on this layout of a hello, which is also that of protocol 9.
 func TestMessageFormat(t *testing.T) {
 	const full = "0126002408011220010001000100010001000100010001000100010001000100010001000100010080d0dfb4ab33d4611b0464632d310831302e302e302e37" +
 		"ecfb030208040a00000706fdeb142920010db800000000000000000000000106fdeb3a83126fbca3d70a0000000000000000000000000000000000000000000000003727c5ac3e800000"

@@ -210,10 +210,18 @@ func TestNeighbourCannotCrowdOutPresencesWithReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limits := neighbourLimits{peers: make(map[peer.ID]*peerLimits)}
 		neighbour := limits.of(testID(1))
+		passes := func(p presence) bool {
+			left := neighbour.allowance()
+			fits := left.take(p)
+			if fits {
+				neighbour.charge(p)
+			}
+			return fits
+		}
 		healthy := presence{Every: time.Minute}
 		for range 10000 {
 			time.Sleep(time.Millisecond)
-			if neighbour.allow(healthy.asReport(1)) && !neighbour.allow(healthy) {
+			if passes(healthy.asReport(1)) && !passes(healthy) {
 				t.Fatal("a report has passed, and its refutation has not")
 			}
 		}

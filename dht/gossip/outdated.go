@@ -15,7 +15,7 @@ const outdatedHelloProtocol = "/meshd/hello/3"
 
 // GreetOutdated tells a connected node of protocol 9 or before that this node has left. With asSeed
 // it tells it that this node is a seed without a data port. Neither node learns of other members.
-// Package node/outdated has the reasons.
+// Package node/mesh/outdated has the reasons.
 func (g *Gossip) GreetOutdated(ctx context.Context, id peer.ID, asSeed bool) error {
 	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "hello"), helloTimeout)
 	defer cancel()

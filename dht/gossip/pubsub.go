@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"slices"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
@@ -15,11 +16,18 @@ import (
 
 const zoneTopicPrefix = "/meshd/" + meshproto.Version + "/zone/"
 
+// maxUnread is how many messages of a topic may wait for read. pubsub drops further ones, and does
+// not accept them again. So there is room for a burst from each neighbour in the topic's mesh.
+const maxUnread = maxMeshPeers * messageBurst
+
+// maxMeshPeers is the most neighbours with which gossipsub exchanges all messages of a topic.
+const maxMeshPeers = 6
+
 func (g *Gossip) join(ctx context.Context) error {
 	names := []string{zoneTopicPrefix + g.cfg.Zone, "/meshd/" + meshproto.Version + "/backbone"}
 	g.subscriptions = &subscriptions{topics: names, byPeer: make(map[peer.ID]map[string]*pb.RPC_SubOpts)}
 	params := pubsub.DefaultGossipSubParams()
-	params.D, params.Dlo, params.Dhi, params.Dout, params.Dscore = 4, 3, 6, 1, 3
+	params.D, params.Dlo, params.Dhi, params.Dout, params.Dscore = 4, 3, maxMeshPeers, 1, 3
 	// Lists of recent messages (IHAVE) go to two neighbours outside of the topic's gossipsub mesh,
 	// for two heartbeats.
 	params.Dlazy, params.GossipFactor, params.HistoryGossip = 2, 0, 2
@@ -30,9 +38,10 @@ func (g *Gossip) join(ctx context.Context) error {
 		pubsub.WithMessageIdFn(messageID),
 		pubsub.WithMaxMessageSize(64<<10), // of a frame, which has several messages and control data
 		pubsub.WithPeerOutboundQueueSize(128),
-		pubsub.WithRawTracer(tracer{&g.traffic, g.host.ConnManager(), names}),
+		pubsub.WithRawTracer(tracer{&g.traffic, &g.limits, g.host.ConnManager(), names}),
 		pubsub.WithAppSpecificRpcInspector(func(from peer.ID, rpc *pubsub.RPC) error {
-			g.traffic.in.Add(int64(proto.Size(&rpc.RPC))) // before repeat adds to the frame
+			g.traffic.in.Add(int64(proto.Size(&rpc.RPC))) // before the next two calls change the frame
+			g.screen(from, rpc)
 			g.subscriptions.repeat(from, rpc)
 			return nil
 		}),
@@ -42,15 +51,12 @@ func (g *Gossip) join(ctx context.Context) error {
 	}
 	var topics [2]*pubsub.Topic
 	for i, name := range names {
-		if err := ps.RegisterTopicValidator(name, g.validate, pubsub.WithValidatorInline(true)); err != nil {
-			return err
-		}
 		if topics[i], err = ps.Join(name); err != nil {
 			return err
 		}
 	}
 	g.zone, g.backbone = topics[0], topics[1]
-	g.zoneSub, err = g.zone.Subscribe(pubsub.WithBufferSize(512))
+	g.zoneSub, err = g.zone.Subscribe(pubsub.WithBufferSize(maxUnread))
 	return err
 }
 
@@ -62,21 +68,32 @@ func messageID(m *pb.Message) string {
 	return string(h.Sum(nil)[:16])
 }
 
-// validate tells pubsub whether to deliver and forward a message: not if it is malformed, or if
-// the neighbour that sent it has exceeded its limit. It runs on pubsub's workers.
-func (g *Gossip) validate(_ context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
-	msg, err := decode(m.GetData())
-	if err != nil {
-		if g.limits.of(from).warnings.Allow() {
-			log.Warnw("invalid gossip message", "peer", from, "err", err)
+// screen removes those messages from a neighbour's frame that are malformed or exceed the
+// neighbour's limits. pubsub delivers and forwards the others before it takes the next frame.
+//
+// A validator of pubsub cannot do this job. It runs after pubsub has marked the message as seen, so
+// dropping one neighbour's copy would drop those of all others. And its queue overflows in a burst.
+func (g *Gossip) screen(from peer.ID, rpc *pubsub.RPC) {
+	if len(rpc.Publish) == 0 {
+		return
+	}
+	limits := g.limits.of(from)
+	left := limits.allowance()
+	rpc.Publish = slices.DeleteFunc(rpc.Publish, func(m *pb.Message) bool {
+		msg, err := decode(m.GetData())
+		if err != nil {
+			g.traffic.rejected.Add(1)
+			if limits.warnings.Allow() {
+				log.Warnw("invalid gossip message", "peer", from, "err", err)
+			}
+			return true
 		}
-		return pubsub.ValidationReject
-	}
-	if from != g.self && !g.limits.of(from).allow(msg) {
-		return pubsub.ValidationIgnore
-	}
-	m.ValidatorData = msg
-	return pubsub.ValidationAccept
+		fits := left.take(msg)
+		if !fits {
+			g.traffic.dropped.Add(1)
+		}
+		return !fits
+	})
 }
 
 // read passes the messages of a topic to handlePresence and handleHave until ctx is done.
@@ -89,7 +106,12 @@ func (g *Gossip) read(ctx context.Context, sub *pubsub.Subscription, backbone bo
 			}
 			return err
 		}
-		switch msg := m.ValidatorData.(type) {
+		msg, err := decode(m.GetData())
+		if err != nil { // screen has checked all messages but this node's own
+			log.Warnw("invalid gossip message", "peer", m.ReceivedFrom, "err", err)
+			continue
+		}
+		switch msg := msg.(type) {
 		case presence:
 			g.handlePresence(msg, m.GetData(), backbone)
 		case have:

@@ -15,7 +15,7 @@ import (
 type Stats struct {
 	BytesIn    int64 `json:"bytes_in"`   // from neighbours
 	BytesOut   int64 `json:"bytes_out"`  // to neighbours
-	Delivered  int64 `json:"delivered"`  // messages accepted, including the node's own
+	Delivered  int64 `json:"delivered"`  // messages accepted from neighbours
 	Duplicates int64 `json:"duplicates"` // further copies of messages that had arrived before
 	Rejected   int64 `json:"rejected"`   // invalid messages
 	Dropped    int64 `json:"dropped"`    // messages above a neighbour's limit, or lost to a full queue
@@ -42,13 +42,9 @@ func (t *traffic) DuplicateMessage(*pubsub.Message)   { t.duplicates.Add(1) }
 
 func (t *traffic) UndeliverableMessage(*pubsub.Message) { t.dropped.Add(1) }
 
-func (t *traffic) RejectMessage(_ *pubsub.Message, reason string) {
-	if reason == pubsub.RejectValidationIgnored || reason == pubsub.RejectValidationThrottled {
-		t.dropped.Add(1)
-		return
-	}
-	t.rejected.Add(1)
-}
+// RejectMessage is called for a message that breaks pubsub's own rules, such as one with a
+// signature. screen counts the messages that break ours.
+func (t *traffic) RejectMessage(*pubsub.Message, string) { t.rejected.Add(1) }
 
 func (t *traffic) RecvRPC(*pubsub.RPC)                      {} // counted in join
 func (t *traffic) OnNewOutboundStream(peer.ID, protocol.ID) {}

@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"encoding/binary"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -11,10 +10,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	pubsub "github.com/libp2p/go-libp2p-pubsub"
-	pb "github.com/libp2p/go-libp2p-pubsub/pb"
-	"google.golang.org/protobuf/proto"
 )
 
 var zoneSizes = flag.String("nodes", "40", "zone sizes for which gossip traffic is measured")
@@ -178,19 +173,9 @@ func TestInvalidMessageIsRejected(t *testing.T) {
 		defer quit()
 		nodes[1].connect(t, nodes[0])
 		time.Sleep(5 * time.Second)
-		topic := zoneTopicPrefix + "a"
-		frame, err := proto.Marshal(&pb.RPC{Publish: []*pb.Message{{Data: []byte("nonsense"), Topic: &topic}}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		stream, err := nodes[1].host.NewStream(t.Context(), nodes[0].host.ID(), pubsub.GossipSubID_v12)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer stream.Reset()
-		if _, err := stream.Write(append(binary.AppendUvarint(nil, uint64(len(frame))), frame...)); err != nil {
-			t.Fatal(err)
-		}
+		n := newNeighbour(t, nodes[1].host, nodes[0].host)
+		defer n.stream.Reset()
+		n.send(t, []byte("nonsense"))
 		time.Sleep(time.Second)
 		if s := nodes[0].Stats(); s.BytesIn == 0 || s.BytesOut == 0 || s.Delivered == 0 || s.Rejected != 1 {
 			t.Errorf("counted %+v", s)

@@ -31,7 +31,7 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 	"github.com/meshd-project/meshd/e2e/member"
 	"github.com/meshd-project/meshd/e2e/table"
-	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/control"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
 )
@@ -211,7 +211,7 @@ func newCrowdPeer(ctx context.Context, psk pnet.PSK, to peer.AddrInfo, dataHost 
 	if err := h.Connect(ctx, to); err != nil {
 		return nil, err
 	}
-	st, err := h.NewStream(ctx, to.ID, exchange.Protocol)
+	st, err := h.NewStream(ctx, to.ID, control.Protocol)
 	if err != nil {
 		return nil, err
 	}

@@ -16,8 +16,8 @@ import (
 
 	"github.com/meshd-project/meshd/e2e/harness"
 	"github.com/meshd-project/meshd/e2e/table"
-	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/lab"
+	"github.com/meshd-project/meshd/netsim/spec"
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
 
@@ -55,7 +55,7 @@ func (s shape) measure(b *testing.B, systems ...system) results {
 	if os.Geteuid() != 0 {
 		harness.SkipOrFail(b, "the lab needs root")
 	}
-	scenario, err := netsim.Parse("bench.yaml", fmt.Appendf(nil, shapeScenario, s.link, s.registry, s.hosts, s.seeds, s.layers))
+	scenario, err := spec.Parse("bench.yaml", fmt.Appendf(nil, shapeScenario, s.link, s.registry, s.hosts, s.seeds, s.layers))
 	harness.Must(b, err)
 	image, err := lab.NewImage(scenario)
 	harness.Must(b, err)

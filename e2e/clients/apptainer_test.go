@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/e2e/harness"
-	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
 )
 
 // Apptainer reads the mirrors that `meshd setup podman` writes. Setup says what fails then, and

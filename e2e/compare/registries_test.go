@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/e2e/harness"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // at applies hook to the requests with this method whose path contains part. An empty method means

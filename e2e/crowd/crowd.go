@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshd-project/meshd/internal/meshproto"
-	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 // Config describes a crowd.

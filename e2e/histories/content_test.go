@@ -18,9 +18,9 @@ import (
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/mirror/origin"
 	"github.com/meshd-project/meshd/mirror/send"
 	"github.com/meshd-project/meshd/seed/copies"
-	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -346,7 +346,7 @@ func (c *inMemory) fetch(node int, i oci.Image, pin bool) error {
 // doctor makes the calls of meshd doctor --outage.
 func (c *inMemory) doctor(node int, i oci.Image, password string) (ok bool, until time.Time) {
 	p := c.running[node].Load()
-	outageCheck := p.mirror.Names().NewDrill(names.Caller{Ref: i.Ref, Auth: authorization(strings.TrimPrefix(i.Repository, "models/"), password)})
+	outageCheck := p.mirror.Names().NewOutageCheck(names.Caller{Ref: i.Ref, Auth: authorization(strings.TrimPrefix(i.Repository, "models/"), password)})
 	defer outageCheck.Close()
 	parts, err := contentsOf(i, outageCheck.Manifest)
 	for _, l := range parts.Layers {

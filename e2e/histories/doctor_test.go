@@ -206,7 +206,7 @@ func TestDoctorKnowsTheLayersOfARestoredManifest(t *testing.T) {
 		h.play(step{Action: "pull", Repository: app, Killed: true})
 		image := in(app, h.repositories[places[app]].versions["main"]).image()
 		layer := oci.Parts(h.content[image.Digest.String()])[0].Digest
-		outageCheck := c.running[seed].Load().mirror.Names().NewDrill(names.Caller{Ref: image.Ref})
+		outageCheck := c.running[seed].Load().mirror.Names().NewOutageCheck(names.Caller{Ref: image.Ref})
 		defer outageCheck.Close()
 		if _, allowed := outageCheck.Blob(context.Background(), layer); !allowed {
 			h.fail("the outage check refuses a layer that a client would get")

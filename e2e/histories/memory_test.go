@@ -32,15 +32,15 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/content"
-	"github.com/meshd-project/meshd/mirror/grants"
-	"github.com/meshd-project/meshd/mirror/grants/grantstest"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/node/bootstrap"
-	"github.com/meshd-project/meshd/node/tags"
-	"github.com/meshd-project/meshd/node/topology"
+	"github.com/meshd-project/meshd/mirror/names/grants"
+	"github.com/meshd-project/meshd/mirror/names/grants/grantstest"
+	"github.com/meshd-project/meshd/mirror/names/tags"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/node/mesh/bootstrap"
+	"github.com/meshd-project/meshd/node/mesh/topology"
 	"github.com/meshd-project/meshd/seed/copies"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // TestHistories runs the real mirror, hub, resolver, registry client, tags protocol and tags file on a

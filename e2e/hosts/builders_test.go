@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/e2e/harness"
-	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
 )
 
 // buildHost is the host of all recipes. What they run in a container is a process here, with the

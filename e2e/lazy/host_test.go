@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/e2e/harness"
-	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
 )
 
 // noBackgroundFetch begins a config.toml. Without it the snapshotter soon has the whole layer, and

@@ -10,12 +10,12 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/control"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
 )
 
-const controlProtocol = exchange.Protocol
+const controlProtocol = control.Protocol
 
 func (l *liar) card() []byte {
 	b, err := wire.AppendCard(nil, wire.Card{Zone: l.zone, Seed: l.seed, DataPort: dataPort})

@@ -70,6 +70,8 @@ func (l *liar) servePiece(w http.ResponseWriter, r *http.Request) {
 		_, _ = f.ReadAt(data, off)
 		f.Close()
 	}
+	first, _, _ := wire.ParseFirstBlock(r.Header)
+	body := data[min(int64(first)*wire.BlockSize(size), n):] // shares its bytes with data
 	kind := l.lie(pieceLies)
 	if kind != "" {
 		fmt.Println("lie", kind) // the test counts them
@@ -77,29 +79,27 @@ func (l *liar) servePiece(w http.ResponseWriter, r *http.Request) {
 	switch kind {
 	case wrongBytes:
 		l.attest(w, d, size, i, data)
-		data[len(data)/2] ^= 1
-		l.sendAll(w, data)
+		body[len(body)/2] ^= 1
+		l.sendAll(w, body)
 	case wrongBlocks:
-		first, _, _ := wire.ParseFirstBlock(r.Header)
-		data = data[min(int64(first)*wire.BlockSize(size), n):]
-		for i := range data {
-			data[i] ^= 1
+		for i := range body {
+			body[i] ^= 1
 		}
-		w.Header().Set("Content-Length", strconv.Itoa(len(data)+wire.ProofSize))
-		_, _ = w.Write(data[:len(data)/2])
+		w.Header().Set("Content-Length", strconv.Itoa(len(body)+wire.ProofSize))
+		_, _ = w.Write(body[:len(body)/2])
 	case wrongHashes:
-		data[len(data)/2] ^= 1
+		body[len(body)/2] ^= 1
 		l.attest(w, d, size, i, data)
-		l.sendAll(w, data)
+		l.sendAll(w, body)
 	case lateBytes:
 		if l.turn.Load()%2 == 0 {
 			wait(r, time.Minute)
 		}
 		l.attest(w, d, size, i, data)
-		l.trickle(w, r, data, 500*time.Millisecond)
+		l.trickle(w, r, body, 500*time.Millisecond)
 	case slowBytes:
 		l.attest(w, d, size, i, data)
-		l.trickle(w, r, data, 62*time.Millisecond)
+		l.trickle(w, r, body, 62*time.Millisecond)
 	case falseHaves:
 		if l.turn.Load()%2 == 0 {
 			wire.SetBusy(w.Header(), time.Hour, 255)
@@ -115,7 +115,7 @@ func (l *liar) servePiece(w http.ResponseWriter, r *http.Request) {
 		l.noise(w)
 	default: // only floods were given on the command line: the piece is correct
 		l.attest(w, d, size, i, data)
-		l.sendAll(w, data)
+		l.sendAll(w, body)
 	}
 }
 

@@ -22,6 +22,13 @@ func TestCrowdCostsOneCopy(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
 	m := harness.PrepareMesh(t, "--tag-share", "10m")
+	// The limit of HEADs is for one trusted node. A second one would check each name too.
+	m.FlagsOf = func(n *harness.Node) []string {
+		if n == m.Nodes[0] {
+			return []string{"--tag-peers", "none"}
+		}
+		return []string{"--tag-peers", m.Nodes[0].Peer(t).ID.String()}
+	}
 	var specs []harness.NodeSpec
 	for i := range 8 {
 		specs = append(specs, harness.NodeSpec{Zone: []string{"east", "west"}[i%2], Seed: i < 2})

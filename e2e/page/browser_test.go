@@ -2,10 +2,10 @@ package page
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 
@@ -43,10 +43,19 @@ func (b browser) do(t *testing.T, actions ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// wait waits until a JavaScript expression is true.
+// untilTrue is a script that ends once the expression %s is true, or fails after %d milliseconds.
+const untilTrue = `(async () => {
+	for (const begun = Date.now(); !(%s); await new Promise(wake => setTimeout(wake, 100))) {
+		if (Date.now() - begun > %d) throw new Error("timeout");
+	}
+})()`
+
+// wait waits until a JavaScript expression is true. It does not use chromedp.Poll, which on a busy
+// machine may ask the previous document just after a page has loaded.
 func (b browser) wait(t *testing.T, expression string) {
 	t.Helper()
-	_, err := chromedp.Run(b, chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingInterval(100*time.Millisecond), chromedp.WithPollingTimeout(harness.ClientTimeout)))
+	script := fmt.Sprintf(untilTrue, expression, harness.ClientTimeout.Milliseconds())
+	_, err := chromedp.Run(b, chromedp.Evaluate[chromedp.Void](script, chromedp.EvalAwaitPromise))
 	if err != nil {
 		text, _ := chromedp.Run(b, chromedp.Evaluate[string]("document.body.innerText"))
 		b.picture(t, "failed")

@@ -15,7 +15,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/meshd-project/meshd/e2e/harness"
-	"github.com/meshd-project/meshd/node/page"
+	"github.com/meshd-project/meshd/node/admin/page"
 )
 
 // Text from a peer or a registry that would change the page if it became HTML, turned the direction

@@ -18,7 +18,7 @@ import (
 
 	"github.com/meshd-project/meshd/e2e/harness"
 	"github.com/meshd-project/meshd/node/admin"
-	"github.com/meshd-project/meshd/node/page"
+	"github.com/meshd-project/meshd/node/admin/page"
 )
 
 const (

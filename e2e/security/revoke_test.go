@@ -25,7 +25,7 @@ import (
 
 	"github.com/meshd-project/meshd/e2e/harness"
 	"github.com/meshd-project/meshd/e2e/member"
-	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/control"
 	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/internal/meshproto"
 )
@@ -199,7 +199,7 @@ func checkConnectionsRefused(ctx context.Context, t *testing.T, m *harness.Mesh,
 		harness.Must(t, err)
 		to, err := peer.AddrInfoFromString(strings.TrimSpace(string(addr)))
 		harness.Must(t, err)
-		for _, p := range []protocol.ID{exchange.Protocol, "/meshd/kad/" + meshproto.Version, "/meshd/records/" + meshproto.Version, "/meshd/hello/" + meshproto.Version, "/meshsub/1.2.0"} {
+		for _, p := range []protocol.ID{control.Protocol, "/meshd/kad/" + meshproto.Version, "/meshd/records/" + meshproto.Version, "/meshd/hello/" + meshproto.Version, "/meshsub/1.2.0"} {
 			if err := speak(ctx, newKey, psk, *to, p); err != nil {
 				t.Errorf("%s refuses a member on %s: %v", n.Name, p, err)
 			}

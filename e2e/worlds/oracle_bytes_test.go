@@ -100,7 +100,8 @@ func (r record) read(reasons ...string) (sum int64) {
 	return sum
 }
 
-// races returns the bytes that nodes have read because their peers were slow (docs/pulls.md).
+// races returns the bytes that nodes have read because their peers were slow
+// (docs/slow-pulls.md).
 func (r record) races() int64 { return r.read("probe", "peers_late") }
 
 // checkDirectBytes: the sources send no more than without meshd. If all hosts have a healthy mirror,

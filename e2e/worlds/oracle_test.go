@@ -116,7 +116,8 @@ func (o *oracle) checkPulls(r record, bad int) {
 	lost := 0
 	for i, p := range o.steps[o.now].pulls {
 		got, allowed := r.results[i], bad
-		if !p.client.readsWhole() || o.resumesEarlierPull(p) { // the exceptions in docs/known-issues.md
+		// These are exceptions in docs/known-issues.md and docs/dev/known-issues.md.
+		if !p.client.readsWhole() || o.resumesEarlierPull(p) {
 			allowed += o.unnoticed
 		}
 		all := errors.Join(got.failures...)

@@ -17,8 +17,8 @@ import (
 )
 
 // A line is a connection on which requests are sent without waiting for the responses to earlier
-// ones (pipelining, RFC 9112, section 9.3.2). So it stays busy however far away the peer is. Every
-// release answers such requests, in order. The client of net/http cannot send them.
+// ones (pipelining, RFC 9112, section 9.3.2). So it stays busy however far away the peer is. The
+// peer answers such requests in order. The client of net/http cannot send them.
 
 // lineKey names a line: the peer, the caller's number for it, and whether it is without TLS.
 type lineKey struct {

@@ -9,10 +9,10 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// Keeper is a storage backend for complete blobs, such as a bucket. It has nothing to do with
-// keep.Keeper, which keeps images on a host. All methods may be called from any goroutine. Callers
-// do not retry: a backend that needs retries does them itself. Errors name the blob.
-type Keeper interface {
+// Backend stores complete blobs elsewhere, for example in a bucket. All methods may be called from
+// any goroutine. Callers do not retry: a backend that needs retries does them itself. Errors name
+// the blob.
+type Backend interface {
 	// Open opens a blob for reading. It returns ErrNotFound if the backend does not have the whole
 	// blob. Callers verify what they read: neither the Outline nor the bytes of a backend are
 	// trusted. ctx applies to Open alone, not to later reads of the Object.
@@ -26,7 +26,7 @@ type Keeper interface {
 	Drop(ctx context.Context, d digest.Digest) error
 }
 
-// Object is an open blob of a Keeper. If the blob is dropped meanwhile, reads either still return
+// Object is an open blob of a Backend. If the blob is dropped meanwhile, reads either still return
 // its bytes or fail.
 type Object interface {
 	io.ReaderAt

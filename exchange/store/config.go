@@ -7,7 +7,7 @@ import (
 
 // Limits on what a caller may pass in.
 const (
-	MaxProof     = 512     // bytes of a piece's proof, see Partial.WritePiece
+	MaxProof     = 512     // bytes of a piece's proof, see Partial.FinishPiece
 	MaxMediaType = 255     // bytes of a media type
 	MaxPieces    = 1 << 20 // pieces of one blob
 )

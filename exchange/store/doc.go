@@ -5,7 +5,7 @@
 //
 //	Store.Begin         reserves room and creates data file and journal, or reopens those of an
 //	                    earlier Partial and hashes the pieces that the journal lists
-//	Partial.WritePiece  writes a piece, then its journal record; pieces may come in any order.
+//	Partial.FinishPiece writes a piece, then its journal record; pieces may come in any order.
 //	                    Behind it the kernel starts writing to disk, and the hasher computes the
 //	                    digest of the whole blob from its front. A Step spares it that work
 //	Partial.Verify      waits for that digest and compares it; readers may have the last bytes now
@@ -114,7 +114,7 @@
 // # Other places for complete blobs
 //
 // With Config.ExternalDir a Store serves blobs in place from the directory of another program
-// (external.go, borrow.go). Keeper (backend.go) is the interface of other storage for complete
+// (external.go, borrow.go). Backend (backend.go) is the interface of other storage for complete
 // blobs, such as buckets.
 //
 // # Concurrency

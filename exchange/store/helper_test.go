@@ -182,3 +182,8 @@ func filesUnder(t testing.TB, dir string) []string {
 	}
 	return out
 }
+
+// WritePiece stores a piece in one call, without a Step.
+func (p *Partial) WritePiece(i int, data []byte, sum Hash, proof []byte) error {
+	return p.FinishPiece(i, 0, data, sum, Step{}, proof)
+}

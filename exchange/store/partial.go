@@ -14,7 +14,7 @@ type pieceState uint8
 
 const (
 	pieceMissing pieceState = iota
-	pieceWriting            // a WritePiece call is writing it
+	pieceWriting            // a FinishPiece call is writing it
 	pieceHeld
 )
 
@@ -63,7 +63,7 @@ type Partial struct {
 	mu       sync.Mutex
 	cond     sync.Cond // signals changes of access, writers and the state of pieces
 	access   access
-	writers  int   // WritePiece calls in progress
+	writers  int   // FinishPiece calls in progress
 	broken   error // set if the files are in an unknown state: only Close is possible then
 	pieces   []piece
 	roomless []bool // the pieces that need room before they are written; nil: none does
@@ -150,7 +150,7 @@ func (p *Partial) AwaitState(i int) State {
 	return p.State(i)
 }
 
-// Proof returns the proof that WritePiece got with piece i, or nil if the piece was never held.
+// Proof returns the proof that FinishPiece got with piece i, or nil if the piece was never held.
 // Like the hash, the proof outlasts DropDamaged. The caller must not change it.
 func (p *Partial) Proof(i int) []byte {
 	p.mu.Lock()

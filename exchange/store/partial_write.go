@@ -6,18 +6,6 @@ import (
 	"slices"
 )
 
-// WritePiece stores piece i. The caller has checked that sum is the SHA-256 of data; the store
-// relies on it until a restart. proof has at most MaxProof bytes and shows which node has signed
-// sum; the store keeps it as it is. WritePiece keeps neither data nor proof.
-//
-// Different pieces can be written in parallel. A second call for the same piece waits for the
-// first. If the piece is held already, WritePiece returns nil for the same sum and ErrConflict
-// for another one. After an error the piece is still missing and may be written again;
-// ErrNoSpace means that the disk is full.
-func (p *Partial) WritePiece(i int, data []byte, sum Hash, proof []byte) error {
-	return p.FinishPiece(i, 0, data, sum, Step{}, proof)
-}
-
 // WritePart stores bytes of piece i from offset at in the piece, while the end of the piece is still
 // on its way. at is 0, or the end of the part before. The file has the bytes, but the piece stays
 // missing until FinishPiece, and a later Begin does not know of them. If the piece is held already,
@@ -83,9 +71,16 @@ func (p *Partial) makeRoomFor(i int) error {
 	})
 }
 
-// FinishPiece is WritePiece for a piece of which WritePart has stored the bytes before offset at, if
-// there are any. data has the rest. sum and step are what a Summer has made of exactly these bytes.
-// Unless step is zero, the store need not hash the piece again for the digest of the blob.
+// FinishPiece stores piece i. WritePart has stored the bytes before offset at, if there are any, and
+// data has the rest. sum and step are what a Summer has made of exactly these bytes; the store
+// relies on sum until a restart. Unless step is zero, the store need not hash the piece again for
+// the digest of the blob. proof has at most MaxProof bytes and shows which node has signed sum; the
+// store keeps it as it is. FinishPiece keeps neither data nor proof.
+//
+// Different pieces can be written in parallel. A second call for the same piece waits for the
+// first. If the piece is held already, FinishPiece returns nil for the same sum and ErrConflict
+// for another one. After an error the piece is still missing and may be written again;
+// ErrNoSpace means that the disk is full.
 func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, step Step, proof []byte) (err error) {
 	defer describe("write a piece of", p.e.digest, &err)
 	_, n := p.layout.span(i)

@@ -71,7 +71,7 @@ func (p *Spool) ReadAt(b []byte, off int64) (int, error) {
 }
 
 // Keep makes the spool the data file of blob d, which then needs no room for a second copy. The next
-// Begin with the same sizes opens it. As for any other blob, the pieces are missing until WritePiece
+// Begin with the same sizes opens it. As for any other blob, the pieces are missing until FinishPiece
 // has got them with their hashes. The spool stays readable until Close.
 //
 // After an error the spool is as before. The errors are those of Begin.

@@ -13,7 +13,7 @@ import (
 //
 // The zone is cut twice, in independent ways, so each host is in two cells. Pieces therefore pass
 // between cells everywhere, and one dead introducer delays nobody. Introducers grant nothing, so nodes
-// need not agree on them. They only respond to Join, as the nodes of every release do.
+// need not agree on them. They only respond to Join, as all nodes do.
 
 // cuts is the number of ways in which a zone is cut into cells.
 const cuts = 2

@@ -2,7 +2,7 @@
 //
 // The version is a part of the id of each libp2p protocol and gossip topic, where comments write V
 // for it. So nodes with different versions never become members of one mesh, and share nothing.
-// Package node/outdated lists the few protocols that are exempt.
+// Package node/mesh/outdated lists the few protocols that are exempt.
 package meshproto
 
 // Version has to be raised with each change that a node of the last release would misunderstand.

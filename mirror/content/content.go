@@ -11,7 +11,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/fetch"
-	"github.com/meshd-project/meshd/internal/verified"
+	"github.com/meshd-project/meshd/mirror/internal/verified"
 	"github.com/meshd-project/meshd/mirror/send"
 )
 

@@ -19,9 +19,9 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/fetch"
-	"github.com/meshd-project/meshd/internal/verified"
+	"github.com/meshd-project/meshd/mirror/internal/verified"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 	"github.com/meshd-project/meshd/mirror/send"
-	"github.com/meshd-project/meshd/seed/file"
 )
 
 // failingMesh delivers a number of bytes, and then fails. It is its own handle.

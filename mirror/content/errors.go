@@ -10,8 +10,8 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/verified"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/internal/verified"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 // ErrStall means that a source has sent nothing for too long.

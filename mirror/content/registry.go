@@ -12,8 +12,8 @@ import (
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/origin"
 	"github.com/meshd-project/meshd/mirror/send"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // Registry is the Source that passes blobs on from their registries. It serves what the mesh fails

@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/meshd-project/meshd/internal/overdue"
+	"github.com/meshd-project/meshd/mirror/internal/overdue"
 )
 
 // OriginTimeout is how long a registry may take for the first byte of a blob that is passed on. Some

@@ -1,6 +1,6 @@
 // Package files distributes plain files through the mesh. It connects the gateway, which gets
-// requests for URLs (mirror/gateway), the HTTP client (seed/file), and the exchange, which knows
-// only names and pieces.
+// requests for URLs (mirror/gateway), the HTTP client (mirror/origin/file), and the exchange, which
+// knows only names and pieces.
 //
 // # The path of a request
 //

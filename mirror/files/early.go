@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 // earlyTTL is how long the answer to a signed URL waits for somebody who reads it.

@@ -7,9 +7,9 @@ import (
 	"net/http"
 
 	"github.com/meshd-project/meshd/exchange"
-	"github.com/meshd-project/meshd/internal/verified"
 	"github.com/meshd-project/meshd/mirror/gateway"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/internal/verified"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 // clientErrors has the code and HTTP status that clients get for each error. The first match

@@ -22,8 +22,8 @@ import (
 	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/files/reads"
 	"github.com/meshd-project/meshd/mirror/gateway"
-	"github.com/meshd-project/meshd/seed/file"
-	"github.com/meshd-project/meshd/seed/route"
+	"github.com/meshd-project/meshd/mirror/origin/file"
+	"github.com/meshd-project/meshd/mirror/origin/route"
 )
 
 // Config configures New.

@@ -30,12 +30,12 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/fetch"
-	"github.com/meshd-project/meshd/internal/verified"
 	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/files/reads"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/internal/verified"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

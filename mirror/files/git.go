@@ -8,7 +8,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
-	"github.com/meshd-project/meshd/internal/verified"
+	"github.com/meshd-project/meshd/mirror/internal/verified"
 )
 
 // gitName is the name in git of a small file of the hub, which has no SHA-256. The node that reads such

@@ -19,8 +19,8 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub"
-	"github.com/meshd-project/meshd/seed/file"
-	"github.com/meshd-project/meshd/seed/route"
+	"github.com/meshd-project/meshd/mirror/origin/file"
+	"github.com/meshd-project/meshd/mirror/origin/route"
 )
 
 // Hub says how to reach the hub for models and datasets.

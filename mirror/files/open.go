@@ -13,10 +13,10 @@ import (
 	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/fetch"
-	"github.com/meshd-project/meshd/internal/verified"
 	"github.com/meshd-project/meshd/mirror/content"
+	"github.com/meshd-project/meshd/mirror/internal/verified"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 	"github.com/meshd-project/meshd/mirror/send"
-	"github.com/meshd-project/meshd/seed/file"
 )
 
 // assumedLifetime is how long a signed URL counts as valid if it does not tell.

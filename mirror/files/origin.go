@@ -18,8 +18,8 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/verified"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/internal/verified"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 // Registry is the registry name that messages between nodes use for the origins of files. No host

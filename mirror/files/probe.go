@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/meshd-project/meshd/mirror/gateway"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 // negotiate asks the server about the file. If the server chooses the content by some of the

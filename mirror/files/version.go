@@ -13,7 +13,7 @@ import (
 	"github.com/meshd-project/meshd/mirror/files/reads"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 // fileVersion is one version of a file. It implements gateway.File.

@@ -9,7 +9,7 @@
 //	GET, HEAD /mesh/<url>    <url> as it is, with its query: /mesh/https://files.example/a.tar?x=1
 //
 // Request headers go to the file's origin, and a file fetched with such headers is not shared with
-// other clients (package seed/file). Exceptions are the headers of the connection, ranges and
+// other clients (package mirror/origin/file). Exceptions are the headers of the connection, ranges and
 // conditions, which the gateway handles itself, and those that clients send unasked (User-Agent,
 // Accept and such), unless the origin's Vary names them. Three headers are for the node:
 //

@@ -134,7 +134,7 @@ func TestGatedModelIsNotShared(t *testing.T) {
 	}
 }
 
-// onePeer is a trusted node of an earlier release that names a list of files. It implements
+// onePeer is a trusted node that names a list of files. It implements
 // names.Witnesses and names.Content.
 type onePeer struct {
 	manifest []byte
@@ -149,7 +149,7 @@ func (onePeer) CheckPublic(context.Context, oci.Ref, digest.Digest) error { retu
 func (p onePeer) Manifest(context.Context, fetch.Request) ([]byte, error) { return p.manifest, nil }
 
 func (p onePeer) Ask(context.Context, names.Question) []names.Report {
-	return []names.Report{{Meaning: names.Means(names.Target{Digest: digest.FromBytes(p.manifest), Commit: p.commit}, time.Now(), true)}}
+	return []names.Report{{Resolution: names.NewResolution(names.Target{Digest: digest.FromBytes(p.manifest), Commit: p.commit}, time.Now(), true)}}
 }
 
 // Another node may call a gated model public. The token of a client with access is used all the same.

@@ -54,7 +54,7 @@ type repositoryInfo struct {
 func (i repositoryInfo) audience() names.Audience {
 	switch {
 	case i.Private:
-		return names.Members
+		return names.Private
 	case i.gated():
 		return names.Gated
 	}

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/meshd-project/meshd/internal/verified"
+	"github.com/meshd-project/meshd/mirror/internal/verified"
 )
 
 // forward passes a request on to the hub: searches, uploads and all else that this package does

@@ -22,8 +22,8 @@ import (
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
 	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/mirror/origin"
 	"github.com/meshd-project/meshd/mirror/send"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // direct gets files from the hub without a mesh. It implements Files.

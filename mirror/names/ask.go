@@ -11,8 +11,8 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/salted"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/internal/salted"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // failures holds the recent errors of registries. A cached error saves requests for a few seconds.
@@ -93,7 +93,7 @@ func askOnce[V any](ctx context.Context, r *Resolver, c Caller, question string,
 	switch {
 	case err == nil:
 		r.denials.Remove(scopeKey)
-	case errors.Is(err, origin.ErrHeldBack):
+	case errors.Is(err, origin.ErrLoginPaused):
 	case oci.Status(err) == http.StatusUnauthorized:
 		r.denials.Add(scopeKey, no)
 	case oci.Status(err) == http.StatusForbidden:

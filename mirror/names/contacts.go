@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // This file says with which registries and repositories this node may deal without a client's own

@@ -86,5 +86,5 @@
 //	pins.go          what is stored with a pin; upkeep.go renews its records
 //	saved.go         what the next run needs; migrate.go converts what earlier releases saved
 //	known.go         the names in the list of the cache
-//	outagecheck.go   Drill, which runs meshd doctor --outage
+//	outagecheck.go   OutageCheck, which runs meshd doctor --outage
 package names

@@ -11,7 +11,7 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/retryafter"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // A registry is down only if the client's own pull would fail too. This file decides when that is.
@@ -170,7 +170,7 @@ func mayBeBrief(err error) bool {
 	switch {
 	case !isDown(err), oci.IsLimit(err):
 		return false
-	case errors.Is(err, origin.ErrHeldBack), errors.Is(err, origin.ErrRefused):
+	case errors.Is(err, origin.ErrLoginPaused), errors.Is(err, origin.ErrRefused):
 		return false
 	case errors.As(err, &failure):
 		return failure.Op != "dial" && failure.Op != "proxyconnect"
@@ -182,7 +182,7 @@ func mayBeBrief(err error) bool {
 // for the registry. A 429 counts only for the caller's own credentials.
 func (r *Resolver) noteFailure(c Caller, n Name, cause error) {
 	switch {
-	case !isDown(cause), errors.Is(cause, origin.ErrHeldBack): // that says nothing about the registry
+	case !isDown(cause), errors.Is(cause, origin.ErrLoginPaused): // that says nothing about the registry
 	case oci.IsLimit(cause):
 		r.throttled.Add(r.repositoryKey(c), denial{cause, time.Now().Add(OutageTTL)})
 	case oci.Status(cause) != 0:

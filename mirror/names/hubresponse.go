@@ -14,7 +14,7 @@ const (
 	Untold    Audience = iota // the response does not say
 	Everybody                 // everybody may read all files
 	Gated                     // everybody gets the lists, and perhaps some files
-	Members                   // the model is private: anonymous clients get nothing
+	Private                   // the model is private: anonymous clients get nothing
 )
 
 // HubResponse is what the hub has said in a response to a ModelQuery.
@@ -46,7 +46,7 @@ func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 	case Gated:
 		r.closeGate(n, false)
 		resp.At = r.clock.now() // so that the list itself stays allowed
-	case Members:
+	case Private:
 		r.refuse(anonymous, n.scope(repository))
 	}
 	p := permission{at: resp.At}
@@ -58,7 +58,7 @@ func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 	}
 	r.ledger.allow(q.Auth, fileName(q.Ref, resp.Commit, q.Path), entry{permission: p})
 
-	m := Means(Target{Commit: resp.Commit}, resp.At, resp.Audience == Everybody)
+	m := NewResolution(Target{Commit: resp.Commit}, resp.At, resp.Audience == Everybody)
 	known := r.newestVersion(whole)
 	m.Digest = known.Digest
 	m.PublicAt = later(m.PublicAt, known.PublicAt)
@@ -71,7 +71,7 @@ func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 	r.learn(whole, m, nil) // after the branch, so that BranchOf finds that
 	if n == whole && resp.Audience == Everybody {
 		// This renews the branches that are at this commit. A branch that has moved on stays as it is.
-		r.eachRevision(whole, func(branch Name, m Meaning) { r.move(branch, m.Version) })
+		r.eachRevision(whole, func(branch Name, m Resolution) { r.move(branch, m.Version) })
 	}
 	r.tell(r.BranchOf(n))
 	if q.Auth != anonymous {
@@ -94,7 +94,7 @@ func (r *Resolver) noteHubLogin(q ModelQuery, resp HubResponse) {
 
 // withCommit returns the latest version of a branch, with what the hub has said about its commit
 // since. A branch is public if its commit is, and if the hub has named that to an anonymous request.
-func (r *Resolver) withCommit(branch Record) Meaning {
+func (r *Resolver) withCommit(branch Record) Resolution {
 	m := branch.latest
 	if m.Commit == "" {
 		return m
@@ -123,10 +123,10 @@ func (r *Resolver) BranchOf(n Name) Name {
 }
 
 // eachRevision calls f for a commit and for the branches that are at this commit.
-func (r *Resolver) eachRevision(commit Name, f func(Name, Meaning)) {
+func (r *Resolver) eachRevision(commit Name, f func(Name, Resolution)) {
 	for _, rec := range r.records.in(commit.Ref) {
 		if rec.Commit == commit.Tag {
-			f(rec.Name, rec.Meaning)
+			f(rec.Name, rec.Resolution)
 		}
 	}
 }
@@ -169,7 +169,7 @@ func (r *Resolver) HubRefused(q ModelQuery, kind Refusal, err error) {
 		r.refuseAccess(q.Auth, part, err)
 	default:
 		r.refuse(q.Auth, n)
-		r.eachRevision(n, func(branch Name, m Meaning) { // its history may be squashed
+		r.eachRevision(n, func(branch Name, m Resolution) { // its history may be squashed
 			r.learn(branch, m, func(rec *Record) { rec.asked = time.Time{} })
 		})
 	}

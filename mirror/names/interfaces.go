@@ -9,7 +9,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // Registries sends requests to the registries. Like all interfaces of this package, it has to be

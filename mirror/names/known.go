@@ -64,7 +64,7 @@ func (r *Resolver) isLabelled(rec Record) bool {
 func (r *Resolver) Witnessed() []Record {
 	all := r.records.all()
 	for i, rec := range all {
-		all[i].Meaning = r.recordedIn(rec)
+		all[i].Resolution = r.recordedIn(rec)
 	}
 	return slices.DeleteFunc(all, func(rec Record) bool {
 		n := rec.Name

@@ -11,17 +11,17 @@ import (
 
 // learn merges a version into the record of a name. If that is the newest version, learn then calls
 // the function also, if that is not nil, to change the rest of the record.
-func (r *Resolver) learn(n Name, m Meaning, also func(*Record)) {
+func (r *Resolver) learn(n Name, m Resolution, also func(*Record)) {
 	r.records.change(n, n.Key(), func(rec *Record) {
-		before := rec.Meaning
-		rec.Meaning = rec.merge(m)
+		before := rec.Resolution
+		rec.Resolution = rec.merge(m)
 		if also != nil && rec.isSameVersion(m) {
 			also(rec)
 		}
 		if rec.Direct {
 			r.usedRegistries.Add(n.Registry, struct{}{})
 		}
-		if rec.Meaning != before {
+		if rec.Resolution != before {
 			r.noteChange()
 		}
 	})
@@ -31,7 +31,7 @@ func (r *Resolver) learn(n Name, m Meaning, also func(*Record)) {
 // see records the registry's response for a tag, a revision or a list. That renews the record of a
 // tag, but does not move it: nobody may have wanted the new image, so the mesh may lack it. The
 // function also may be nil, and is called if the response is the latest.
-func (r *Resolver) see(n Name, m Meaning, also func(*Record)) {
+func (r *Resolver) see(n Name, m Resolution, also func(*Record)) {
 	r.records.change(n, n.Key(), func(rec *Record) {
 		rec.latest = rec.latest.merge(m)
 		if also != nil && rec.latest.isSameVersion(m) {
@@ -92,7 +92,7 @@ func (r *Resolver) liftForbidden(ref oci.Ref, allowed time.Time) {
 
 // remember makes a manifest or blob appear in Known and Saved, with the permission that the ledger has for it.
 func (r *Resolver) remember(n Name) {
-	r.learn(n, Means(Target{Digest: n.Digest}, time.Time{}, false), nil)
+	r.learn(n, NewResolution(Target{Digest: n.Digest}, time.Time{}, false), nil)
 }
 
 // allowed records that the registry has answered a query with doc. at is when the query was sent.
@@ -104,7 +104,7 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 		// The client's login may have got a 404 before the name was pushed. This response ends that too.
 		p.at = later(p.at, r.permissionBy(q.decision, at, q.Login, q.Name, own).at)
 	}
-	m := Means(Target{Digest: doc.Digest}, at, false)
+	m := NewResolution(Target{Digest: doc.Digest}, at, false)
 	if public {
 		m.PublicAt = p.at
 	} else {
@@ -151,7 +151,7 @@ func (r *Resolver) Pushed(tag Name, d digest.Digest) {
 	if tag.Kind != Tag {
 		return
 	}
-	m := Meaning{Version: Target{Digest: cmp.Or(d, unknownDigest)}.Version(), At: r.clock.now()}
+	m := Resolution{Version: Target{Digest: cmp.Or(d, unknownDigest)}.Version(), At: r.clock.now()}
 	r.learn(tag, m, func(rec *Record) { rec.asked = time.Time{} })
 	if !tag.isImageTag() { // the trusted nodes may have a list that hides the new signature
 		r.tell(tag)
@@ -171,28 +171,28 @@ func (r *Resolver) Deleted(auth string, n Name) {
 
 // Label records that a public manifest is in a repository, for the list of the cache.
 func (r *Resolver) Label(ref oci.Ref, d digest.Digest) {
-	r.learn(ManifestName(ref, d), Means(Target{Digest: d}, time.Time{}, false), func(rec *Record) { rec.Labelled = r.clock.now() })
+	r.learn(ManifestName(ref, d), NewResolution(Target{Digest: d}, time.Time{}, false), func(rec *Record) { rec.Labelled = r.clock.now() })
 }
 
 // recorded returns the version in the record of a name. Its PublicAt is zero if the registry has
 // refused the name to anonymous clients since.
-func (r *Resolver) recorded(n Name) Meaning { return r.recordedIn(r.records.get(n)) }
+func (r *Resolver) recorded(n Name) Resolution { return r.recordedIn(r.records.get(n)) }
 
 // newestVersion is like recorded, for the version that the registry has last named. No client may
 // have got that.
-func (r *Resolver) newestVersion(n Name) Meaning {
+func (r *Resolver) newestVersion(n Name) Resolution {
 	rec := r.records.get(n)
-	rec.Meaning = rec.merge(r.withCommit(rec))
+	rec.Resolution = rec.merge(r.withCommit(rec))
 	return r.recordedIn(rec)
 }
 
 // recordedIn is recorded for a record that the caller already has.
-func (r *Resolver) recordedIn(rec Record) Meaning {
-	m := rec.Meaning
+func (r *Resolver) recordedIn(rec Record) Resolution {
+	m := rec.Resolution
 	n := rec.Name
 	if n.Kind == Manifest || n.Kind == Blob {
 		if at := r.ledger.raw(anonymous, n).at; !at.IsZero() {
-			m = m.merge(Means(Target{Digest: n.Digest}, at, true))
+			m = m.merge(NewResolution(Target{Digest: n.Digest}, at, true))
 		}
 	}
 	if !m.PublicAt.After(r.ledger.refusedAt(anonymous, n)) {

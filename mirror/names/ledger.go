@@ -10,8 +10,8 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/salted"
-	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/mirror/internal/salted"
+	"github.com/meshd-project/meshd/mirror/names/grants"
 )
 
 // permission says when a caller was last allowed to read something.

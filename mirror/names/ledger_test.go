@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/mirror/names/grants"
 )
 
 var app = oci.Ref{Registry: "h.example", Repository: "team/app"}
@@ -60,9 +60,9 @@ func TestSizeFromTheRegistryCountsMoreThanThatOfAManifest(t *testing.T) {
 func TestPinnedRecordIsNotEvicted(t *testing.T) {
 	r, pinned := New(Config{MaxGrants: 4, MaxTags: 4}, nil), TagName(app, "0")
 	defer r.Close()
-	r.records.pin(map[Name]Meaning{pinned: {}})
+	r.records.pin(map[Name]Resolution{pinned: {}})
 	for i := range 10 {
-		r.learn(TagName(app, fmt.Sprint(i)), Means(Target{Digest: "image"}, time.Now(), true), nil)
+		r.learn(TagName(app, fmt.Sprint(i)), NewResolution(Target{Digest: "image"}, time.Now(), true), nil)
 	}
 	if n := len(r.records.all()); n != 5 || r.newestVersion(pinned).Digest != "image" {
 		t.Errorf("%d records, the pinned one: %+v", n, r.newestVersion(pinned))

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
-	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
+	"github.com/meshd-project/meshd/mirror/names/grants"
 )
 
 // This file connects the resolver with the store of grants, which outlasts a restart.

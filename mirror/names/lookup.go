@@ -9,7 +9,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // Preheats, pins and kept images resolve names by the calls in this file. The rules are those for
@@ -114,7 +114,7 @@ func (r *Resolver) Public(ctx context.Context, i oci.Image, auth string, manifes
 // isPublicInOutage reports whether a trusted node's record gives a manifest to anonymous clients by a name.
 func (r *Resolver) isPublicInOutage(ctx context.Context, n Name, manifest digest.Digest) bool {
 	reports := r.recall(ctx, Question{Name: n}, true)
-	return slices.ContainsFunc(r.versions(n, reports), func(m Meaning) bool {
+	return slices.ContainsFunc(r.versions(n, reports), func(m Resolution) bool {
 		_, ok := r.publicGrant(anonymous, n, m, reports)
 		return ok && m.Digest == manifest
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // Query is one client's request for a manifest or a list.

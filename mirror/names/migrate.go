@@ -11,8 +11,8 @@ import (
 
 // OldRecord has what such a release saved besides the newest version of a name.
 type OldRecord struct {
-	Earlier []Meaning // the newest first
-	Given   time.Time // the At of the newest version that a client was given
+	Earlier []Resolution // the newest first
+	Given   time.Time    // the At of the newest version that a client was given
 }
 
 // migrate converts the old records that Restore has found. It needs the disk. The next Saved has no
@@ -40,30 +40,30 @@ func (r *Resolver) migrateRecord(old Record) {
 	if r.isReadable(old.Name.Ref) {
 		r.noteResponse(old.Name.Ref, nil)
 	}
-	if m := r.usedVersion(old); !m.isSameVersion(old.Meaning) || old.Secret {
-		r.records.change(old.Name, old.Name.Key(), func(rec *Record) { rec.Meaning = Meaning{} })
+	if m := r.usedVersion(old); !m.isSameVersion(old.Resolution) || old.Secret {
+		r.records.change(old.Name, old.Name.Key(), func(rec *Record) { rec.Resolution = Resolution{} })
 		used := old
-		used.Meaning = m
+		used.Resolution = m
 		r.restore(used)
 	}
 	if old.Name.Model || !old.Name.isImage() {
 		return
 	}
-	for _, m := range append([]Meaning{old.Meaning}, old.Old.Earlier...) {
+	for _, m := range append([]Resolution{old.Resolution}, old.Old.Earlier...) {
 		r.migrateImage(ManifestName(old.Name.Ref, m.Digest), m)
 	}
 }
 
 // usedVersion returns the version of a tag that an outage would have served: the newest one that is
 // here, but none older than what a client was given.
-func (r *Resolver) usedVersion(old Record) Meaning {
-	versions := []Meaning{old.Meaning}
+func (r *Resolver) usedVersion(old Record) Resolution {
+	versions := []Resolution{old.Resolution}
 	for _, m := range old.Old.Earlier {
 		if !m.At.Before(old.Old.Given) {
 			versions = append(versions, m)
 		}
 	}
-	here := slices.IndexFunc(versions, func(m Meaning) bool { return r.isHere(ManifestName(old.Name.Ref, m.Digest)) })
+	here := slices.IndexFunc(versions, func(m Resolution) bool { return r.isHere(ManifestName(old.Name.Ref, m.Digest)) })
 	switch {
 	case here >= 0:
 		return versions[here]
@@ -75,13 +75,13 @@ func (r *Resolver) usedVersion(old Record) Meaning {
 
 // migrateImage writes records for a cached image and its cached platforms, with the time of the image's
 // record. So refusals since then still count.
-func (r *Resolver) migrateImage(image Name, m Meaning) {
+func (r *Resolver) migrateImage(image Name, m Resolution) {
 	if !m.PublicAt.IsZero() && !r.ledger.isUnknownTo(anonymous, image) {
-		r.restore(Record{Name: image, Meaning: Means(Target{Digest: image.Digest}, m.PublicAt, true), Migrated: m.PublicAt})
+		r.restore(Record{Name: image, Resolution: NewResolution(Target{Digest: image.Digest}, m.PublicAt, true), Migrated: m.PublicAt})
 	}
 	for _, n := range r.manifestsHere(image) {
 		if !m.PublicAt.IsZero() && !r.ledger.isUnknownTo(anonymous, n) {
-			r.restore(Record{Name: n, Meaning: Means(Target{Digest: n.Digest}, m.PublicAt, true)})
+			r.restore(Record{Name: n, Resolution: NewResolution(Target{Digest: n.Digest}, m.PublicAt, true)})
 		}
 		if n != image && (r.isHeld(n) || r.hasPublicCopy(n)) {
 			r.grants.Extend(image.accessKey(), n.accessKey())
@@ -103,6 +103,6 @@ func (r *Resolver) migratePlatform(ctx context.Context, n Name) {
 		return
 	}
 	if _, cached := r.copyOf(ctx, n, false); cached {
-		r.restore(Record{Name: n, Meaning: Means(Target{Digest: n.Digest}, publicAt, true)})
+		r.restore(Record{Name: n, Resolution: NewResolution(Target{Digest: n.Digest}, publicAt, true)})
 	}
 }

@@ -173,7 +173,7 @@ func (r *Resolver) viewWithoutHub(ctx context.Context, q ModelQuery, login Hash,
 	n := q.name()
 	outage := oci.IsOutage(cause)
 	version := anyVersion
-	var m Meaning
+	var m Resolution
 	if outage {
 		known := r.hasView(q)
 		reports := r.recall(ctx, Question{Name: n, Login: login, Optional: known}, known)
@@ -207,16 +207,16 @@ func (r *Resolver) viewWithoutHub(ctx context.Context, q ModelQuery, login Hash,
 
 // hasView reports whether a client may have some commit of a revision in an outage.
 func (r *Resolver) hasView(q ModelQuery) bool {
-	return slices.ContainsFunc(r.versions(q.name(), nil), func(m Meaning) bool {
+	return slices.ContainsFunc(r.versions(q.name(), nil), func(m Resolution) bool {
 		_, ok := r.lastView(q, m, nil)
 		return ok
 	})
 }
 
 // commitInOutage is choose for models. It also loads the list of the commit's files.
-func (r *Resolver) commitInOutage(ctx context.Context, q ModelQuery, cause error, reports []Report) Meaning {
+func (r *Resolver) commitInOutage(ctx context.Context, q ModelQuery, cause error, reports []Report) Resolution {
 	n := q.name()
-	m := r.choose(ctx, Query{Name: n, Auth: q.Auth, by: q.by}, reports, cause, func(m Meaning) (private, ok bool) {
+	m := r.choose(ctx, Query{Name: n, Auth: q.Auth, by: q.by}, reports, cause, func(m Resolution) (private, ok bool) {
 		v, ok := r.lastView(q, m, reports)
 		return v.Private, ok
 	})
@@ -229,7 +229,7 @@ func (r *Resolver) commitInOutage(ctx context.Context, q ModelQuery, cause error
 // lastView returns the view of one version that a client may have in an outage, as grantFor does
 // for images. What the hub has given to the client's token counts as private, because the mesh may
 // have only a private copy.
-func (r *Resolver) lastView(q ModelQuery, m Meaning, reports []Report) (View, bool) {
+func (r *Resolver) lastView(q ModelQuery, m Resolution, reports []Report) (View, bool) {
 	n := q.name()
 	v := View{Commit: m.Commit, Stale: true}
 	if n.isFixed() {
@@ -262,7 +262,7 @@ func (r *Resolver) lastView(q ModelQuery, m Meaning, reports []Report) (View, bo
 
 // namedAt returns when the hub last named a version of a branch. What it has told only a token does not
 // count for anonymous clients.
-func (r *Resolver) namedAt(auth string, branch Name, m Meaning) time.Time {
+func (r *Resolver) namedAt(auth string, branch Name, m Resolution) time.Time {
 	if auth != anonymous {
 		return m.At
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // slowHub gets the last page of a list a second after the resolver has turned to what it knows.

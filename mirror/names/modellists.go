@@ -14,7 +14,7 @@ const MaxList = 24 << 20
 
 // WantsList reports whether some client could use the list of a commit's files in an outage.
 // Clients find the list by the record of the commit. The hub may know the files before there is
-// such a record, because an outage check (Drill) shares the hub's memory but has its own records.
+// such a record, because an OutageCheck shares the hub's memory but has its own records.
 func (r *Resolver) WantsList(ref oci.Ref, commit string) bool {
 	whole := TagName(ref, commit)
 	if r.records.get(whole).Commit == "" {
@@ -63,13 +63,13 @@ func (r *Resolver) forgetPrivateList(commit Name) {
 }
 
 func (r *Resolver) setList(commit Name, list digest.Digest) {
-	r.eachRevision(commit, func(n Name, m Meaning) { r.learn(n, m, func(rec *Record) { rec.Digest = list }) })
+	r.eachRevision(commit, func(n Name, m Resolution) { r.learn(n, m, func(rec *Record) { rec.Digest = list }) })
 }
 
 // loadPublicLists makes the files of a public version known, from this disk or from peers.
-func (r *Resolver) loadPublicLists(ctx context.Context, n Name, m Meaning, reports []Report) {
+func (r *Resolver) loadPublicLists(ctx context.Context, n Name, m Resolution, reports []Report) {
 	whole := r.newestVersion(TagName(n.Ref, m.Commit))
-	for _, rep := range append([]Report{{Meaning: m}, {Meaning: whole}}, WithPins(reports...)...) {
+	for _, rep := range append([]Report{{Resolution: m}, {Resolution: whole}}, WithPins(reports...)...) {
 		if rep.Version == m.Version && age(rep.PublicAt) < r.cfg.maxAge() {
 			r.loadList(ctx, n.Ref, rep.Target, false)
 		}
@@ -78,9 +78,9 @@ func (r *Resolver) loadPublicLists(ctx context.Context, n Name, m Meaning, repor
 
 // loadPrivateLists is loadPublicLists for a client that may have private copies. Nodes may name
 // different lists for a commit that has turned private, and the mesh may have only one of them.
-func (r *Resolver) loadPrivateLists(ctx context.Context, ref oci.Ref, m Meaning, reports []Report) {
+func (r *Resolver) loadPrivateLists(ctx context.Context, ref oci.Ref, m Resolution, reports []Report) {
 	tried := make(map[Target]bool)
-	for _, rep := range append([]Report{{Meaning: m}}, WithPins(reports...)...) {
+	for _, rep := range append([]Report{{Resolution: m}}, WithPins(reports...)...) {
 		if rep.Version == m.Version && !tried[rep.Target] {
 			tried[rep.Target] = true
 			r.loadList(ctx, ref, rep.Target, true)

@@ -6,9 +6,9 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
+	"github.com/meshd-project/meshd/mirror/internal/salted"
 )
 
 // Kind says what a Name is about.

@@ -9,18 +9,18 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
-// Drill is the outage check of meshd doctor --outage. It answers the requests of one pull as the
+// OutageCheck is the check behind meshd doctor --outage. It answers the requests of one pull as the
 // resolver would if the registry were down now. It runs the same code on a copy of the resolver's
 // records and ledger, and that copy cannot reach any registry. The check shares the saved grants
 // with the resolver, and adds nothing to them but what trusted nodes report. Only one goroutine
-// may use a Drill.
-type Drill struct {
+// may use an OutageCheck.
+type OutageCheck struct {
 	Basis // of all responses so far: the earliest Until, and the first From
 	// Unconfirmed has the blobs of which the client would get no private copy, see confirmBlob.
 	Unconfirmed []digest.Digest
@@ -31,8 +31,8 @@ type Drill struct {
 	files  map[digest.Digest]ModelFile // of the model, by their digests
 }
 
-// NewDrill begins an outage check for a client. Close it after use.
-func (r *Resolver) NewDrill(c Caller) *Drill {
+// NewOutageCheck begins an outage check for a client. Close it after use.
+func (r *Resolver) NewOutageCheck(c Caller) *OutageCheck {
 	c.Ref.Registry = oci.Canonical(c.Ref.Registry)
 	r.coverStored(c.Ref) // the copy does not know which manifests are still unread
 	away := newResolver(r.cfg, awayRegistries{r.registries}, r.grants)
@@ -53,7 +53,7 @@ func (r *Resolver) NewDrill(c Caller) *Drill {
 	copyCache(away.opened, r.opened)
 	copyCache(away.readable, r.readable)
 	away.records.copyFrom(r.records)
-	return &Drill{away: away, client: c}
+	return &OutageCheck{away: away, client: c}
 }
 
 func copyCache[K comparable, V any](to, from *lru.Cache[K, V]) {
@@ -65,26 +65,26 @@ func copyCache[K comparable, V any](to, from *lru.Cache[K, V]) {
 }
 
 // Close ends the outage check.
-func (d *Drill) Close() { d.away.endCalls() }
+func (o *OutageCheck) Close() { o.away.endCalls() }
 
 // Manifest returns the manifest that the client would get. It fetches it from peers if need be.
-func (d *Drill) Manifest(ctx context.Context, i oci.Image) (Document, error) {
+func (o *OutageCheck) Manifest(ctx context.Context, i oci.Image) (Document, error) {
 	if i.Model {
-		return d.modelManifest(ctx, i.Tag)
+		return o.modelManifest(ctx, i.Tag)
 	}
-	n := d.away.nameOf(i)
-	doc, err := d.away.inOutage(ctx, Query{Name: n, Auth: d.client.Auth, Accept: oci.AcceptAll}, ErrAway)
+	n := o.away.nameOf(i)
+	doc, err := o.away.inOutage(ctx, Query{Name: n, Auth: o.client.Auth, Accept: oci.AcceptAll}, ErrAway)
 	if err == nil && !doc.missing {
-		d.add(doc.Basis)
+		o.add(doc.Basis)
 		if n.Kind == Tag { // clients then ask for its digest
-			return d.Manifest(ctx, oci.Image{Ref: i.Ref, Digest: doc.Digest})
+			return o.Manifest(ctx, oci.Image{Ref: i.Ref, Digest: doc.Digest})
 		}
 		return doc, nil
 	}
-	if !d.away.mayRecall(n.Ref) {
-		return Document{}, fmt.Errorf("%s has never responded to this host, and is not listed here by `%s`", n.Registry, clientsetup.AllowCommand(n.Registry))
+	if !o.away.mayRecall(n.Ref) {
+		return Document{}, fmt.Errorf("%s has never responded to this host, and is not allowed here by `%s`", n.Registry, clientsetup.AllowCommand(n.Registry))
 	}
-	if m, named := d.away.firstGranted(d.client.Auth, n, d.away.recall(ctx, Question{Name: n}, true)); named {
+	if m, named := o.away.firstGranted(o.client.Auth, n, o.away.recall(ctx, Question{Name: n}, true)); named {
 		return Document{}, fmt.Errorf("no host has the manifest %s for this client", contentName(n, m.Target).Digest)
 	}
 	if n.Kind == Manifest {
@@ -94,57 +94,57 @@ func (d *Drill) Manifest(ctx context.Context, i oci.Image) (Document, error) {
 }
 
 // Referrers returns the referrers that Docker would get for an attestation.
-func (d *Drill) Referrers(ctx context.Context, attestation oci.Image) (Listing, error) {
-	l, err := d.away.listing(ctx, attestation, Query{Auth: d.client.Auth, now: true})
+func (o *OutageCheck) Referrers(ctx context.Context, attestation oci.Image) (Listing, error) {
+	l, err := o.away.listing(ctx, attestation, Query{Auth: o.client.Auth, now: true})
 	if err != nil {
 		return l, fmt.Errorf("neither this host nor a trusted node can list the referrers of %s for this client", attestation.Digest)
 	}
-	d.add(l.Basis)
+	o.add(l.Basis)
 	return l, nil
 }
 
-func (d *Drill) modelManifest(ctx context.Context, revision string) (Document, error) {
-	v, ok := d.away.ViewInOutage(ctx, ModelQuery{Caller: d.client, Revision: revision}, ErrAway)
-	files, complete := d.away.hub.Files(d.client.Ref, v.Commit)
+func (o *OutageCheck) modelManifest(ctx context.Context, revision string) (Document, error) {
+	v, ok := o.away.ViewInOutage(ctx, ModelQuery{Caller: o.client, Revision: revision}, ErrAway)
+	files, complete := o.away.hub.Files(o.client.Ref, v.Commit)
 	if !ok || !complete {
 		return Document{}, fmt.Errorf("neither this host nor a trusted node can list the files of the revision %s for this client", revision)
 	}
-	d.add(v.Basis)
-	d.model = ModelQuery{Caller: d.client, Revision: v.Commit}
-	d.files = make(map[digest.Digest]ModelFile)
+	o.add(v.Basis)
+	o.model = ModelQuery{Caller: o.client, Revision: v.Commit}
+	o.files = make(map[digest.Digest]ModelFile)
 	for _, f := range files {
-		d.files[f.Digest] = f
+		o.files[f.Digest] = f
 	}
-	data, err := d.away.hub.List(d.client.Ref, v.Commit, false)
+	data, err := o.away.hub.List(o.client.Ref, v.Commit, false)
 	return newDocument(digest.FromBytes(data), "", data), err
 }
 
 // Blob returns the copy in the mesh that the pull would look for. The blob belongs to a manifest that
 // Manifest has returned. ok is false if the client would be refused.
-func (d *Drill) Blob(ctx context.Context, blob digest.Digest) (_ fetch.Copy, ok bool) {
-	if f, ok := d.files[blob]; ok {
-		d.model.Path = f.Path
-		v, ok := d.away.ViewInOutage(ctx, d.model, ErrAway)
-		d.add(v.Basis)
-		return d.away.meshCopy(d.client.Ref, blob, v.Private), ok
+func (o *OutageCheck) Blob(ctx context.Context, blob digest.Digest) (_ fetch.Copy, ok bool) {
+	if f, ok := o.files[blob]; ok {
+		o.model.Path = f.Path
+		v, ok := o.away.ViewInOutage(ctx, o.model, ErrAway)
+		o.add(v.Basis)
+		return o.away.meshCopy(o.client.Ref, blob, v.Private), ok
 	}
-	g, err := d.away.HeadBlob(ctx, d.client, blob) // unlike AllowBlob, it takes no fresh grant
+	g, err := o.away.HeadBlob(ctx, o.client, blob) // unlike AllowBlob, it takes no fresh grant
 	if err != nil {
 		return fetch.Copy{}, false
 	}
-	d.add(Basis{Until: g.until})
-	w := d.away.requestFor(ctx, d.client.Ref, blob, g)
-	unconfirmed := w.Authorization != anonymous && d.away.confirmBlob(ctx, d.client, blob, g) != nil
+	o.add(Basis{Until: g.until})
+	w := o.away.requestFor(ctx, o.client.Ref, blob, g)
+	unconfirmed := w.Authorization != anonymous && o.away.confirmBlob(ctx, o.client, blob, g) != nil
 	if unconfirmed {
-		d.Unconfirmed = append(d.Unconfirmed, blob)
+		o.Unconfirmed = append(o.Unconfirmed, blob)
 	}
-	return d.away.meshCopy(d.client.Ref, blob, w.IsPrivate() && !unconfirmed), true
+	return o.away.meshCopy(o.client.Ref, blob, w.IsPrivate() && !unconfirmed), true
 }
 
-func (d *Drill) add(b Basis) {
-	d.From = cmp.Or(d.From, b.From)
+func (o *OutageCheck) add(b Basis) {
+	o.From = cmp.Or(o.From, b.From)
 	if !b.Until.IsZero() {
-		d.Until = earlier(cmp.Or(d.Until, b.Until), b.Until)
+		o.Until = earlier(cmp.Or(o.Until, b.Until), b.Until)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // Every refusal counts, no matter which part of the node sent the request. This file records the

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // Many registries send the same 401 for a wrong password and for a missing right. The refusal counts

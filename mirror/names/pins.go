@@ -37,14 +37,14 @@ func (p PinNote) SamePin(other PinNote) bool {
 
 // NameNote has the version of a name that was pinned, and its newest version.
 type NameNote struct {
-	Pinned Target  `json:"pinned"`
-	Last   Meaning `json:"last"` // empty in the pins of earlier releases
+	Pinned Target     `json:"pinned"`
+	Last   Resolution `json:"last"` // empty in the pins of earlier releases
 	// Named is when the name last stood for Pinned. It matters only if Last is another version.
 	Named time.Time `json:"named,omitzero"`
 }
 
 // isPinned reports whether a version is the pinned one.
-func (note NameNote) isPinned(m Meaning) bool {
+func (note NameNote) isPinned(m Resolution) bool {
 	return note.Pinned.Digest == m.Digest || note.Pinned.Version() == m.Version
 }
 
@@ -155,7 +155,7 @@ func (r *Resolver) PinsChanged() []Pin {
 	defer r.pinChanges.Unlock()
 	pins := r.mesh().Pins.List()
 	pinned := r.namesOf(pins)
-	held := make(map[Name]Meaning)
+	held := make(map[Name]Resolution)
 	for _, p := range pinned {
 		held[p.Name] = held[p.Name].merge(p.version())
 	}
@@ -166,7 +166,7 @@ func (r *Resolver) PinsChanged() []Pin {
 		case p.isImageTag() && !p.isPinned(p.Last):
 			r.see(p.Name, p.Last, nil)
 		default:
-			r.restore(Record{Name: p.Name, Meaning: p.Last, Size: -1})
+			r.restore(Record{Name: p.Name, Resolution: p.Last, Size: -1})
 		}
 	}
 	return pins
@@ -178,19 +178,19 @@ var longAgo = time.Unix(0, 0)
 
 // version returns the pinned version of a tag, with the time at which the tag has last named it. For
 // other names, the result is empty.
-func (p pinnedName) version() Meaning {
+func (p pinnedName) version() Resolution {
 	switch {
 	case !p.isImageTag(), p.isFixed(), !fixedName(p.Name, p.Pinned).Valid():
-		return Meaning{}
+		return Resolution{}
 	case p.isPinned(p.Last):
-		return Means(p.Pinned, p.Last.At, false)
+		return NewResolution(p.Pinned, p.Last.At, false)
 	}
-	return Means(p.Pinned, cmp.Or(p.Named, longAgo), false)
+	return NewResolution(p.Pinned, cmp.Or(p.Named, longAgo), false)
 }
 
 // pinnedVersion returns the version of a tag that this node has pinned, or an empty one. It is public
 // for as long as the registry gives its digest or commit to anonymous clients.
-func (r *Resolver) pinnedVersion(n Name) Meaning {
+func (r *Resolver) pinnedVersion(n Name) Resolution {
 	m := r.records.get(n).pin
 	if m.At.IsZero() {
 		return m

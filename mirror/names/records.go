@@ -10,9 +10,9 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 )
 
 // Target is what a name stands for.
@@ -28,9 +28,9 @@ func (t Target) Version() Hash {
 	return hashOf("version", cmp.Or(t.Commit, t.Digest.String()))
 }
 
-// Meaning is one version of a name, such as the image that a tag names. It has the times of the
+// Resolution is one version of a name, such as the image that a tag names. It has the times of the
 // registry's last responses about that version, to any credentials.
-type Meaning struct {
+type Resolution struct {
 	Target             // empty if this node may not know it
 	Version  Hash      `json:"version,omitzero"` // of the Target
 	At       time.Time `json:"at,omitzero"`      // when the registry last named this version
@@ -41,9 +41,9 @@ type Meaning struct {
 	Narrow bool `json:"narrow,omitempty"`
 }
 
-// Means returns the version that a response has named. at is when the request was sent.
-func Means(t Target, at time.Time, public bool) Meaning {
-	m := Meaning{Target: t, Version: t.Version(), At: at}
+// NewResolution returns the version that a response has named. at is when the request was sent.
+func NewResolution(t Target, at time.Time, public bool) Resolution {
+	m := Resolution{Target: t, Version: t.Version(), At: at}
 	if public {
 		m.PublicAt = at
 	}
@@ -51,7 +51,7 @@ func Means(t Target, at time.Time, public bool) Meaning {
 }
 
 // merge combines two responses about a name. If they name different versions, the newer one wins.
-func (m Meaning) merge(other Meaning) Meaning {
+func (m Resolution) merge(other Resolution) Resolution {
 	if other.Version != m.Version {
 		if other.At.After(m.At) || m.Version == (Hash{}) {
 			return other
@@ -66,16 +66,16 @@ func (m Meaning) merge(other Meaning) Meaning {
 	return m
 }
 
-func (m Meaning) isSameVersion(other Meaning) bool { return m.Version == other.Version }
+func (m Resolution) isSameVersion(other Resolution) bool { return m.Version == other.Version }
 
-func (m Meaning) isLost() bool { return m.LostAt.After(m.At) }
+func (m Resolution) isLost() bool { return m.LostAt.After(m.At) }
 
-// Record is what this node knows about a name. For a tag, its Meaning is the version that a client
+// Record is what this node knows about a name. For a tag, its Resolution is the version that a client
 // has last got.
 type Record struct {
 	Name Name // empty if an earlier run has saved only the Key of a private name
 	Key  Hash
-	Meaning
+	Resolution
 	// Pulled means that a client of this host has got the tag.
 	Pulled bool
 	// Direct means that anonymous requests of this node have reached the registry for the name. Those
@@ -93,17 +93,17 @@ type Record struct {
 
 	Old *OldRecord // set if Restore has to migrate the record
 
-	latest   Meaning       // the last response in this run, also if no client has got it
+	latest   Resolution    // the last response in this run, also if no client has got it
 	asked    time.Time     // when this run has asked the registry for latest
 	accept   Hash          // the Accept header of that request
 	platform digest.Digest // the last Narrow response
-	pin      Meaning       // the version of the tag that this node has pinned
+	pin      Resolution    // the version of the tag that this node has pinned
 
-	toAnonymous Meaning // the hub's last response about the branch to an anonymous request
+	toAnonymous Resolution // the hub's last response about the branch to an anonymous request
 }
 
 // newest returns the last version that the registry has named, also if no client has got it.
-func (rec Record) newest() Meaning { return rec.merge(rec.latest) }
+func (rec Record) newest() Resolution { return rec.merge(rec.latest) }
 
 // manifestsPerTag is how many manifests the table has room for with each tag: an index, a platform,
 // an attestation, and one of an image from which the tag has moved on.
@@ -179,7 +179,7 @@ func (t *records) get(n Name) Record {
 		if plain.newest().At.After(own.newest().At) {
 			rec = plain
 		}
-		rec.Meaning = own.merge(plain.Meaning)
+		rec.Resolution = own.merge(plain.Resolution)
 		rec.latest = own.latest.merge(plain.latest)
 		rec.pin = own.pin.merge(plain.pin)
 	}
@@ -201,7 +201,7 @@ func (t *records) change(n Name, key Hash, edit func(*Record)) {
 }
 
 // pin keeps the records of exactly these names from being evicted. A tag comes with its pinned version.
-func (t *records) pin(names map[Name]Meaning) {
+func (t *records) pin(names map[Name]Resolution) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	pinned := make(map[Hash]Record, len(names))
@@ -216,7 +216,7 @@ func (t *records) pin(names map[Name]Meaning) {
 		delete(t.pinned, key)
 	}
 	for key, rec := range t.pinned {
-		rec.pin = Meaning{}
+		rec.pin = Resolution{}
 		t.cacheOf(rec.Name).Add(key, rec)
 	}
 	t.pinned = pinned

@@ -17,9 +17,9 @@ func TestIndexFollowsEvictionsAndPins(t *testing.T) {
 	}
 	for step := range 2000 {
 		if n := someTag(); random.IntN(4) == 0 {
-			table.pin(map[Name]Meaning{n: {}, someTag(): {}})
+			table.pin(map[Name]Resolution{n: {}, someTag(): {}})
 		} else {
-			table.change(n, n.Key(), func(rec *Record) { rec.Meaning = Means(Target{}, time.Now(), true) })
+			table.change(n, n.Key(), func(rec *Record) { rec.Resolution = NewResolution(Target{}, time.Now(), true) })
 		}
 		for _, rec := range table.all() {
 			if !slices.ContainsFunc(table.in(rec.Name.Ref), func(found Record) bool { return found.Name == rec.Name }) {

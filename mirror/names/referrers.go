@@ -12,10 +12,10 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/grants"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
+	"github.com/meshd-project/meshd/mirror/names/grants"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // Some clients ask for the referrers of a manifest during a pull, and fail on any error but a 404.
@@ -144,14 +144,14 @@ func (r *Resolver) noteList(q Query, l List, at time.Time) {
 // retireList handles the news that a list of referrers has changed. This node's own list may hide
 // a signature, so the node stops serving that list until it has read the new one from the
 // registry. News from any node counts, trusted or not, because it can only take a list away.
-func (r *Resolver) retireList(n Name, theirs Meaning) {
+func (r *Resolver) retireList(n Name, theirs Resolution) {
 	_, aboutReferrers := n.Subject()
 	own := r.records.get(n)
-	differs := theirs.Version != Hash{} && !theirs.isSameVersion(own.Meaning)
+	differs := theirs.Version != Hash{} && !theirs.isSameVersion(own.Resolution)
 	if !aboutReferrers || !differs || !theirs.At.After(own.At) {
 		return
 	}
-	newer := Meaning{Version: theirs.Version, At: theirs.At}
+	newer := Resolution{Version: theirs.Version, At: theirs.At}
 	if own.At.IsZero() { // other hosts may still have an old list, see SharedReport
 		heard, _ := r.heardLists.Peek(n)
 		r.heardLists.Add(n, heard.merge(newer))
@@ -161,7 +161,7 @@ func (r *Resolver) retireList(n Name, theirs Meaning) {
 	for _, rec := range r.records.in(n.Ref) {
 		sameSubject := rec.Name.Kind == Referrers && rec.Name.Digest == n.Digest
 		if sameSubject && rec.Name.Filter != n.Filter {
-			r.learn(rec.Name, Meaning{Version: Target{Digest: unknownDigest}.Version(), At: theirs.At}, nil)
+			r.learn(rec.Name, Resolution{Version: Target{Digest: unknownDigest}.Version(), At: theirs.At}, nil)
 		}
 	}
 }
@@ -178,7 +178,7 @@ func (r *Resolver) referrersRefused(ctx context.Context, q Query, err error) {
 	if !errors.Is(err, origin.ErrFromMirror) {
 		q.Runtime = hostmirrors.NoRuntime // the registry's own response counts for all clients
 	}
-	r.learn(q.Name, Means(Target{Missing: true}, at, q.Auth == anonymous), nil)
+	r.learn(q.Name, NewResolution(Target{Missing: true}, at, q.Auth == anonymous), nil)
 	if q.Auth != anonymous {
 		r.ledger.save(q.Auth, q.Name, grants.Entry{Allowed: at})
 		r.noteHeld(q.Name, at)

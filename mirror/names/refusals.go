@@ -6,12 +6,12 @@ import (
 	"net/http"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/grants"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/names/grants"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // isRefusal reports whether the registry itself has refused a request.
-func isRefusal(err error) bool { return oci.IsRefusal(err) && !errors.Is(err, origin.ErrHeldBack) }
+func isRefusal(err error) bool { return oci.IsRefusal(err) && !errors.Is(err, origin.ErrLoginPaused) }
 
 // isRefusedToken reports whether the token server has refused some credentials. That concerns all their
 // pulls from the repository, also if the token was meant for referrers or an attestation.

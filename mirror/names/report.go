@@ -3,20 +3,20 @@ package names
 import (
 	"time"
 
-	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/mirror/names/grants"
 )
 
 // Report is what a node tells others about a name. Its Target is empty unless the name is public
 // or vouched for, or Question.Login may have it.
 type Report struct {
-	Meaning
+	Resolution
 	Refusals
 
 	Vouched bool // the node vouches for the repository; only then do the next fields count
 	Pinned  bool // it has pinned or keeps the Target
 	Private bool // the mesh may have only private copies of the Target
 
-	// Pin is the version of a tag that the node has pinned, or nil. Only its Meaning and the fields
+	// Pin is the version of a tag that the node has pinned, or nil. Only its Resolution and the fields
 	// for vouching are set.
 	Pin *Report
 
@@ -57,24 +57,24 @@ func (all Refusals) refusedAt() time.Time { return later(all.Refused, all.Gated,
 // Report returns this node's record of a name, with all refusals that the node has met.
 func (r *Resolver) Report(n Name) Report {
 	refusals := refusalsOf(n, func(scope Name) time.Time { return r.ledger.refusalOf(anonymous, scope) })
-	return Report{Meaning: r.disclose(n, r.recorded(n)), Refusals: refusals}
+	return Report{Resolution: r.disclose(n, r.recorded(n)), Refusals: refusals}
 }
 
 // SharedReport is like Report, for nodes that may serve by it. It has the pin too, but only those
 // refusals that count for other hosts.
 func (r *Resolver) SharedReport(n Name) Report {
-	rep := Report{Meaning: r.disclose(n, r.recorded(n)), Refusals: refusalsOf(n, r.ledger.sharedRefusal)}
+	rep := Report{Resolution: r.disclose(n, r.recorded(n)), Refusals: refusalsOf(n, r.ledger.sharedRefusal)}
 	if heard, ok := r.heardLists.Get(n); ok && rep.At.IsZero() {
-		rep.Meaning = heard
+		rep.Resolution = heard
 	}
 	if pin := r.pinnedVersion(n); !pin.At.IsZero() {
-		rep.Pin = &Report{Meaning: r.disclose(n, pin)}
+		rep.Pin = &Report{Resolution: r.disclose(n, pin)}
 	}
 	return rep
 }
 
 // disclose returns as much of a version as other nodes may know.
-func (r *Resolver) disclose(n Name, m Meaning) Meaning {
+func (r *Resolver) disclose(n Name, m Resolution) Resolution {
 	private := m.PublicAt.IsZero() && !r.Vouches(n.Ref)
 	if m.At.IsZero() || m.Narrow || private {
 		m.Target = Target{}

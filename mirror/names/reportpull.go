@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // reportPull lets a registry that counts pulls see that a client has got a manifest. The client

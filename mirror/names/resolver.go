@@ -12,8 +12,8 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/salted"
-	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/mirror/internal/salted"
+	"github.com/meshd-project/meshd/mirror/names/grants"
 )
 
 var log = logging.Logger("meshd/mirror")
@@ -86,17 +86,17 @@ type Resolver struct {
 	budgets        *budgets
 	vouchedReports *lru.Cache[Name, vouchedReport]
 	recalls        *lru.Cache[Question, cachedReports]
-	checkedIndexes *lru.Cache[Hash, time.Time] // see checkPlatforms
-	rechecks       *lru.Cache[Name, struct{}]  // only credentials got a response for them; Run asks whether they are public
-	onlyLacksRight *lru.Cache[Hash, time.Time] // when a password passed its test after a repository had refused it
-	heardLists     *lru.Cache[Name, Meaning]   // the newest known version of lists that this node has not read
+	checkedIndexes *lru.Cache[Hash, time.Time]  // see checkPlatforms
+	rechecks       *lru.Cache[Name, struct{}]   // only credentials got a response for them; Run asks whether they are public
+	onlyLacksRight *lru.Cache[Hash, time.Time]  // when a password passed its test after a repository had refused it
+	heardLists     *lru.Cache[Name, Resolution] // the newest known version of lists that this node has not read
 	stocks         *lru.Cache[salted.Hash, stock]
 	attested       atomic.Bool // see NeedsAttestations
 	uncovered      uncovered
 	pinChanges     sync.Mutex // held from reading the list of pins until the records follow it
 }
 
-// knowledge is what the registries have said. An outage check (Drill) works on a copy.
+// knowledge is what the registries have said. An OutageCheck works on a copy.
 type knowledge struct {
 	ledger         *ledger
 	records        *records
@@ -124,7 +124,7 @@ func newResolver(cfg Config, from Registries, saved *grants.Store) *Resolver {
 		rechecks:       lrucache.New[Name, struct{}](cfg.MaxTags),
 		stocks:         lrucache.New[salted.Hash, stock](maxOutages),
 		onlyLacksRight: lrucache.New[Hash, time.Time](maxDenials),
-		heardLists:     lrucache.New[Name, Meaning](cfg.MaxTags),
+		heardLists:     lrucache.New[Name, Resolution](cfg.MaxTags),
 	}
 	r.knowledge = knowledge{
 		ledger: newLedger(&r.cfg, saved), records: newRecords(cfg.MaxTags), private: lrucache.New[Name, Document](maxPrivates),

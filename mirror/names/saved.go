@@ -32,7 +32,7 @@ func (r *Resolver) Saved() Saved {
 	s := Saved{Refusals: make(map[RefusalKey]time.Time), Readable: r.readable.Keys()}
 	for _, rec := range r.records.all() {
 		n := rec.Name
-		out := Record{Name: n, Key: rec.Key, Meaning: r.recordedIn(rec), Pulled: rec.Pulled, Direct: rec.Direct, Migrated: rec.Migrated}
+		out := Record{Name: n, Key: rec.Key, Resolution: r.recordedIn(rec), Pulled: rec.Pulled, Direct: rec.Direct, Migrated: rec.Migrated}
 		if r.hasSecrets(out) {
 			secret := out
 			secret.Secret = true
@@ -91,13 +91,13 @@ func (r *Resolver) Restore(s Saved) {
 func (r *Resolver) restore(saved Record) {
 	n := saved.Name
 	if n == (Name{}) {
-		r.records.change(n, saved.Key, func(rec *Record) { rec.Meaning = rec.merge(saved.Meaning) })
+		r.records.change(n, saved.Key, func(rec *Record) { rec.Resolution = rec.merge(saved.Resolution) })
 		return
 	}
 	if _, err := oci.ParseDigest(saved.Digest.String()); !n.Valid() || err != nil && saved.Digest != "" {
 		return
 	}
-	r.learn(n, saved.Meaning, func(rec *Record) {
+	r.learn(n, saved.Resolution, func(rec *Record) {
 		rec.Direct = rec.Direct || saved.Direct
 		rec.Pulled = rec.Pulled || saved.Pulled
 		rec.Labelled = later(rec.Labelled, saved.Labelled)

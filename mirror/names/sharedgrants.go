@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/mirror/names/grants"
 )
 
 // With grants.Config.Share, a Question may have the slow hash of a client's credentials. The Report
@@ -26,10 +26,10 @@ func (r *Resolver) tellGrants(auth string, n Name) {
 // addGrants adds a login's entries to a report, and the private versions that the login may have.
 func (r *Resolver) addGrants(q Question, rep *Report) {
 	n := q.Name
-	recorded := r.records.get(n).Meaning
+	recorded := r.records.get(n).Resolution
 	pin := r.pinnedVersion(n)
 	about := []Name{n, inRegistry(n), n.scope(registry), n.scope(repository)}
-	for _, m := range []Meaning{recorded, pin} {
+	for _, m := range []Resolution{recorded, pin} {
 		about = append(about, contentName(n, m.Target), fixedName(n, m.Target))
 	}
 	var keys []Hash
@@ -40,7 +40,7 @@ func (r *Resolver) addGrants(q Question, rep *Report) {
 
 	of := func(name Name) grants.Entry { return rep.Grants.Login[name.accessKey()] }
 	refused := later(of(n.scope(registry)).Refused, of(n.scope(repository)).Refused)
-	reveal := func(m Meaning, in *Report) {
+	reveal := func(m Resolution, in *Report) {
 		allowed := later(of(contentName(n, m.Target)).Allowed, of(fixedName(n, m.Target)).Allowed)
 		if in != nil && allowed.After(refused) && age(allowed) < r.cfg.StalePrivateTTL {
 			in.Target = cmp.Or(in.Target, m.Target)
@@ -67,7 +67,7 @@ func (r *Resolver) HearGrants(q Question, rep Report, trusted bool) {
 	// Hear checks public and vouched names with the registry.
 	public := !rep.PublicAt.IsZero() || !r.newestVersion(q.Name).PublicAt.IsZero()
 	if !public && !r.Vouches(q.Ref) && !rep.At.IsZero() && !rep.Narrow {
-		r.learn(q.Name, rep.Meaning, nil)
+		r.learn(q.Name, rep.Resolution, nil)
 	}
 }
 

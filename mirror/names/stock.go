@@ -11,7 +11,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/platform"
+	"github.com/meshd-project/meshd/internal/oci/platform"
 )
 
 // How long the search for the parts of one version may take. The clients of models give up sooner.

@@ -3,7 +3,7 @@ package names
 import (
 	"time"
 
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // Many registries decide about a client's rights when they issue a token. Harbor accepts that

@@ -183,7 +183,7 @@ func (r *Resolver) moveKeptTags(ctx context.Context, pinned []pinnedName) {
 		if !p.pin.Kept || m.isSameVersion(r.recorded(p.Name)) || !r.isHere(ManifestName(p.Ref, m.Digest)) {
 			continue
 		}
-		image := option{Meaning: m, private: m.PublicAt.IsZero()}
+		image := option{Resolution: m, private: m.PublicAt.IsZero()}
 		if r.stockOf(ctx, p.Name, image).level != incomplete && r.move(p.Name, m.Version) {
 			r.tell(p.Name)
 		}

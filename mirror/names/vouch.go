@@ -149,7 +149,7 @@ var anyVersion Hash
 // Each node knows only a part. A node that has seen a version turn public does not know that the
 // mesh has only private copies of it, and a node may lack a model's list of files. So the
 // result combines all reports that count for the version, whichever of them has arrived first.
-func (r *Resolver) combineReports(reports []Report, m Meaning, deleted bool) (vouchedReport, bool) {
+func (r *Resolver) combineReports(reports []Report, m Resolution, deleted bool) (vouchedReport, bool) {
 	var pinned, recent []Report
 	for _, rep := range reports {
 		otherVersion := !m.At.IsZero() && rep.Version != m.Version
@@ -159,7 +159,7 @@ func (r *Resolver) combineReports(reports []Report, m Meaning, deleted bool) (vo
 		case !rep.Vouched, rep.Target == (Target{}), otherVersion:
 		case rep.Pinned:
 			pinned = append(pinned, rep)
-		case !deleted && !lost && r.StillCounts(rep.Meaning):
+		case !deleted && !lost && r.StillCounts(rep.Resolution):
 			recent = append(recent, rep)
 		}
 	}
@@ -195,7 +195,7 @@ func (r *Resolver) mayHavePrivateFiles(ref oci.Ref, vr vouchedReport) bool {
 }
 
 // isOnlyForLogins reports whether this node knows a version of a name only as a private one.
-func (r *Resolver) isOnlyForLogins(n Name, m Meaning) bool {
+func (r *Resolver) isOnlyForLogins(n Name, m Resolution) bool {
 	rec := r.records.get(n)
 	neverPublic := !rec.At.IsZero() && rec.PublicAt.IsZero() // although a public index may name it
 	return m.PublicAt.IsZero() || neverPublic
@@ -208,7 +208,7 @@ func (r *Resolver) isImageLost(n Name, t Target) bool {
 
 // StillCounts reports whether a version is recent enough for trusted nodes to vouch for it without
 // a pin.
-func (r *Resolver) StillCounts(m Meaning) bool { return !m.isLost() && age(m.At) < r.cfg.maxAge() }
+func (r *Resolver) StillCounts(m Resolution) bool { return !m.isLost() && age(m.At) < r.cfg.maxAge() }
 
 // vouchFor fills in the fields for vouching in this node's report about a name.
 func (r *Resolver) vouchFor(n Name, rep *Report, pins []Pin) {
@@ -232,7 +232,7 @@ func (r *Resolver) vouchFor(n Name, rep *Report, pins []Pin) {
 		break
 	}
 	rep.Vouched = rep.Pinned || !r.isImageLost(n, rep.Target)
-	if r.isOnlyForLogins(n, rep.Meaning) && !(rep.Pinned && r.hasPublicCopy(ManifestName(n.Ref, rep.Digest))) {
+	if r.isOnlyForLogins(n, rep.Resolution) && !(rep.Pinned && r.hasPublicCopy(ManifestName(n.Ref, rep.Digest))) {
 		rep.Private = true
 	}
 }

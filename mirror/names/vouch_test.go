@@ -12,9 +12,9 @@ import (
 func TestVouchedReportDoesNotDependOnOrderOfReports(t *testing.T) {
 	r, now := &Resolver{cfg: Config{StaleTTL: time.Hour}}, time.Now()
 	listed := Target{Commit: strings.Repeat("a", 40), Digest: digest.FromString("list")}
-	public := Report{Meaning: Means(listed, now, true), Vouched: true}
+	public := Report{Resolution: NewResolution(listed, now, true), Vouched: true}
 	private := func(t Target, at time.Time) Report {
-		return Report{Meaning: Means(t, at, false), Vouched: true, Private: true}
+		return Report{Resolution: NewResolution(t, at, false), Vouched: true, Private: true}
 	}
 	pinned, unvouched := public, private(listed, now)
 	pinned.Pinned = true
@@ -33,7 +33,7 @@ func TestVouchedReportDoesNotDependOnOrderOfReports(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for range 2 {
-				vr, ok := r.combineReports(row.reports, Meaning{}, row.deleted)
+				vr, ok := r.combineReports(row.reports, Resolution{}, row.deleted)
 				if !ok || vr.Target != listed || vr.private != row.wantPrivate {
 					t.Errorf("got %+v, %t; want %+v with private = %t", vr, ok, listed, row.wantPrivate)
 				}
@@ -57,8 +57,8 @@ func TestVouchingDoesNotDependOnTheDelayOfAReport(t *testing.T) {
 		"it came before the 404":       {2 * roundTrip, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := Means(Target{Digest: digest.FromString("image")}, lostAt.Add(-row.earlier), false)
-			rep := Report{Meaning: m, Vouched: true, RoundTrip: roundTrip}
+			m := NewResolution(Target{Digest: digest.FromString("image")}, lostAt.Add(-row.earlier), false)
+			rep := Report{Resolution: m, Vouched: true, RoundTrip: roundTrip}
 			m.LostAt = lostAt
 			if _, ok := r.combineReports([]Report{rep}, m, false); ok != row.want {
 				t.Errorf("vouched: %t, want %t", ok, row.want)

@@ -3,6 +3,7 @@ package names
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -67,21 +68,21 @@ func (r *Resolver) recall(ctx context.Context, q Question, reuse bool) []Report 
 // askWitness returns the version that a public name had at most q.MaxAge ago. A trusted node asks
 // the registry if need be. ok is false if no trusted node knows, or if this node has a newer
 // response.
-func (r *Resolver) askWitness(ctx context.Context, q Question) (m Meaning, ok bool) {
+func (r *Resolver) askWitness(ctx context.Context, q Question) (m Resolution, ok bool) {
 	q.MaxAge = max(q.MaxAge, 0)
 	reports := r.mesh().Witnesses.Ask(ctx, q)
 	for _, rep := range reports {
-		isNewest := r.newestVersion(q.Name).merge(rep.Meaning).isSameVersion(rep.Meaning)
+		isNewest := r.newestVersion(q.Name).merge(rep.Resolution).isSameVersion(rep.Resolution)
 		hasContent := rep.Digest != "" || rep.Missing
-		if isNewest && hasContent && r.outlastsRefusals(anonymous, q.Name, rep.Meaning, reports) {
-			return rep.Meaning, true
+		if isNewest && hasContent && r.outlastsRefusals(anonymous, q.Name, rep.Resolution, reports) {
+			return rep.Resolution, true
 		}
 	}
-	return Meaning{}, false
+	return Resolution{}, false
 }
 
 // namedBy returns the first node that has reported a version.
-func namedBy(m Meaning, reports []Report) string {
+func namedBy(m Resolution, reports []Report) string {
 	for _, rep := range WithPins(reports...) {
 		if rep.isSameVersion(m) {
 			return rep.From
@@ -127,23 +128,44 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 // answerCurrent reports the registry's last response for a public name, and asks the registry if that
 // is too old.
 func (r *Resolver) answerCurrent(ctx context.Context, q Question) (Report, error) {
+	if err := r.makeCurrent(ctx, q); err != nil {
+		return Report{}, err
+	}
+	m := r.disclose(q.Name, r.newestVersion(q.Name))
+	if q.Mode == Current && !m.PublicAt.IsZero() {
+		r.move(q.Name, m.Version)
+	}
+	return Report{Resolution: m, Refusals: refusalsOf(q.Name, r.ledger.sharedRefusal)}, nil
+}
+
+// makeCurrent asks the registry if this node cannot answer q yet. Questions that have found the same
+// record share one call. That call checks again, because the previous one may have just ended.
+func (r *Resolver) makeCurrent(ctx context.Context, q Question) error {
+	question := fmt.Sprintln("current", q.Key(), q.MaxAge, r.newestVersion(q.Name).PublicAt)
+	if _, needed := r.queryFor(q); !needed {
+		return nil
+	}
+	_, err := Share(ctx, r, Caller{Ref: q.Ref}, question, func(ctx context.Context) (any, error) {
+		query, needed := r.queryFor(q)
+		if !needed {
+			return nil, nil
+		}
+		return nil, r.askForPeer(ctx, query)
+	})
+	return err
+}
+
+// queryFor returns the query to the registry that answers q. needed is false if this node knows
+// enough without it.
+func (r *Resolver) queryFor(q Question) (query Query, needed bool) {
 	m := r.disclose(q.Name, r.newestVersion(q.Name))
 	// A node asks for a manifest only if it cannot download that manifest itself.
 	download := q.Kind == Manifest && !r.hasPublicCopy(q.Name)
 	lacksTarget := m.Digest == "" && !m.Missing
-	if download || lacksTarget || age(m.PublicAt) > q.MaxAge {
-		query := headOf(anonymous, q.Name, peer)
-		query.Head = !download
-		query.tokenSince = time.Now().Add(-q.MaxAge)
-		if err := r.askForPeer(ctx, query); err != nil {
-			return Report{}, err
-		}
-		m = r.disclose(q.Name, r.newestVersion(q.Name))
-	}
-	if q.Mode == Current && !m.PublicAt.IsZero() {
-		r.move(q.Name, m.Version)
-	}
-	return Report{Meaning: m, Refusals: refusalsOf(q.Name, r.ledger.sharedRefusal)}, nil
+	query = headOf(anonymous, q.Name, peer)
+	query.Head = !download
+	query.tokenSince = time.Now().Add(-q.MaxAge)
+	return query, download || lacksTarget || age(m.PublicAt) > q.MaxAge
 }
 
 // askForPeer puts an anonymous query to the registry, for a node that waits for the response. A
@@ -164,7 +186,7 @@ func (r *Resolver) askForPeer(ctx context.Context, q Query) error {
 // refresh asks the registry about a name of any kind, so that its response is recorded.
 func (r *Resolver) refresh(ctx context.Context, q Query) (err error) {
 	if subject, ok := q.Subject(); ok {
-		defer r.passOnNewList(q, r.SharedReport(q.Name).Meaning)
+		defer r.passOnNewList(q, r.SharedReport(q.Name).Resolution)
 		if _, reader := r.ledger.own(q.Auth, subject); !reader {
 			head := headOf(q.Auth, subject, q.by) // tells what a 404 means
 			head.background = q.background

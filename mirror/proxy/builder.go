@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/mirror"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // BuildKit lets its client fetch tokens, and that client does not use the daemon's proxy. So the

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/meshd-project/meshd/mirror"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 const (

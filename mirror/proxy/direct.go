@@ -7,7 +7,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 
-	"github.com/meshd-project/meshd/seed/route"
+	"github.com/meshd-project/meshd/mirror/origin/route"
 )
 
 // way is how direct traffic leaves the node.

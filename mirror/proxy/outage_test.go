@@ -8,6 +8,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,7 +19,7 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 type testAccess struct {
@@ -36,6 +38,7 @@ type testLogins struct {
 	adopted             atomic.Value // as an Authorization header
 	revoked, noDatabase atomic.Bool
 	tests               atomic.Int64
+	client              atomic.Pointer[origin.Client] // if set, it tests the passwords
 }
 
 func (l *testLogins) AdoptToken(_ oci.Ref, _, token string, _ time.Duration) {
@@ -44,8 +47,11 @@ func (l *testLogins) AdoptToken(_ oci.Ref, _, token string, _ time.Duration) {
 
 func (l *testLogins) RefusesAllLogins(context.Context, string) bool { return l.noDatabase.Load() }
 
-func (l *testLogins) AcceptsLogin(context.Context, string, string) bool {
+func (l *testLogins) AcceptsLogin(ctx context.Context, registry, login string) bool {
 	l.tests.Add(1)
+	if c := l.client.Load(); c != nil {
+		return c.AcceptsLogin(ctx, registry, login)
+	}
 	return !l.revoked.Load()
 }
 
@@ -263,6 +269,47 @@ func TestMistypedNameEndsOnlyItsRepository(t *testing.T) {
 	}
 	if got := l.logins.tests.Load(); got != 2 {
 		t.Errorf("%d tests of the password, want one before it was revoked and one after", got)
+	}
+}
+
+// repairableAccount is a registry with a token server that refuses every password until repaired is set.
+type repairableAccount struct{ repaired atomic.Bool }
+
+func (a *repairableAccount) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	if r.Header.Get("Authorization") == "" || !a.repaired.Load() {
+		w.Header().Set(challengeHeader, `Bearer realm="https://harbor.example/token"`)
+		w.WriteHeader(http.StatusUnauthorized)
+	}
+	fmt.Fprint(w, `{"token":"good"}`)
+	return w.Result(), nil
+}
+
+func TestMistypedNameEndsOnlyItsRepositoryWhileTheNodePausesThatPassword(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "credentials")
+	if err := os.WriteFile(file, []byte("a:b"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	account := new(repairableAccount)
+	c, err := origin.New(origin.Config{Transport: account, Registries: []origin.Registry{{Host: "harbor.example", Credentials: file}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	own, _ := c.Authorization(t.Context(), "harbor.example")
+	list := origin.Request{Ref: oci.Ref{Registry: "harbor.example", Repository: "a"}, Path: "tags/list", Authorization: own}
+	if resp, err := c.Do(t.Context(), list); err == nil {
+		resp.Body.Close()
+		t.Fatal("the registry accepts the node's password")
+	}
+	account.repaired.Store(true)
+
+	l := newLoginWorld(t, false)
+	l.logins.client.Store(c)
+	l.ask(l.realm()+pullScope, goodLogin, "", 200)
+	l.ask(l.realm()+"?scope=repository:typo:pull", goodLogin, "", 401)
+	if got := l.access.refused.Load().(names.Caller).Ref.Repository; got != "typo" {
+		t.Errorf("refused %q, want only typo", got)
 	}
 }
 

@@ -15,9 +15,9 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/routecheck"
+	"github.com/meshd-project/meshd/internal/runtimes/routecheck"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/seed/route"
+	"github.com/meshd-project/meshd/mirror/origin/route"
 )
 
 var log = logging.Logger("meshd/proxy")

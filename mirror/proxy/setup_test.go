@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
-	"github.com/meshd-project/meshd/seed/route"
+	"github.com/meshd-project/meshd/mirror/origin/route"
 )
 
 func TestProxiedRegistries(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 const (
@@ -110,7 +111,9 @@ func (x relay) token(r *http.Request, s *tokenServer) (resp *http.Response, err 
 		x.noteToken(q, peek(&resp.Body))
 	case q.opaque, isBan(r, resp):
 	case r.Method == http.MethodGet: // some servers refuse each POST, and clients then send a GET
-		x.noteNoToken(r.Context(), q, resp)
+		// noteNoToken may test the password. The context marks that test as the client's, so that it
+		// is sent even while the node pauses the same password.
+		x.noteNoToken(origin.WithUserAgent(r.Context(), r.UserAgent()), q, resp)
 	}
 	return resp, nil
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/internal/salted"
 )
 
 // tokens remembers for which login each token was issued. A token stands for its login only in the

@@ -79,9 +79,6 @@ func familiesOf(seed uint64) []family {
 	return []family{families[i]}
 }
 
-// Draw returns the first fleet of a seed.
-func Draw(seed uint64) Fleet { return draw(familiesOf(seed)[0], seed) }
-
 func draw(family family, seed uint64) Fleet {
 	d := &drawer{rng: rand.New(rand.NewPCG(seed, 1))}
 	d.Seed, d.Family, d.About = seed, family.name, "a fleet that meshd sim explore drew"

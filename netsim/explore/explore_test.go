@@ -9,6 +9,8 @@ import (
 
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // In the fleets of testdata, something is slow, fails or cannot be reached, and the others must not suffer.
@@ -105,21 +107,21 @@ func TestBreaches(t *testing.T) {
 		closed   = "zones: [{name: home, seeds: 1}, {name: far, hosts: 2, unreachable: 100%}]\n"
 		unseeded = "zones: [{name: home, hosts: 1}, {name: far, hosts: 1}, {name: idle, seeds: 1}]\n"
 	)
-	into := func(zone string, copies float64) netsim.Result {
-		return netsim.Result{IntoZone: map[string]float64{zone: copies}}
+	into := func(zone string, copies float64) report.Result {
+		return report.Result{IntoZone: map[string]float64{zone: copies}}
 	}
-	took := func(seconds float64) netsim.Result {
-		return netsim.Result{Hosts: []netsim.HostTime{{Name: "far-1", Took: seconds, State: "done"}}}
+	took := func(seconds float64) report.Result {
+		return report.Result{Hosts: []report.HostTime{{Name: "far-1", Took: seconds, State: "done"}}}
 	}
 	for _, tc := range []struct {
 		name, text string
-		result     netsim.Result
+		result     report.Result
 		want       []Promise
 	}{
-		{"a host fails", seeded, netsim.Result{Failed: 1}, []Promise{Complete}},
-		{"about one copy", seeded, netsim.Result{OriginCopies: 1.01}, nil},
-		{"more than one copy", seeded, netsim.Result{OriginCopies: 1.1}, []Promise{OneCopy}},
-		{"as much after a fault", seeded + "faults: [{kill_seeds: 1}]", netsim.Result{OriginCopies: 1.1}, nil},
+		{"a host fails", seeded, report.Result{Failed: 1}, []Promise{Complete}},
+		{"about one copy", seeded, report.Result{OriginCopies: 1.01}, nil},
+		{"more than one copy", seeded, report.Result{OriginCopies: 1.1}, []Promise{OneCopy}},
+		{"as much after a fault", seeded + "faults: [{kill_seeds: 1}]", report.Result{OriginCopies: 1.1}, nil},
 		{"once into a zone", seeded, into("far", 1), nil},
 		{"twice into a zone", seeded, into("far", 2), []Promise{OnceIntoZone}},
 		{"once for each host of a closed zone", closed, into("far", 2), nil},
@@ -133,7 +135,7 @@ func TestBreaches(t *testing.T) {
 		{"as late on busy hosts", seeded + "processors: {wait: 1s, turn: 1s}", took(13.1), nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s, err := netsim.Parse("x.yaml", []byte("name: x\nlayers: [{size: 1GB}]\n"+tc.text))
+			s, err := spec.Parse("x.yaml", []byte("name: x\nlayers: [{size: 1GB}]\n"+tc.text))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // Fleet is some hosts, their network and the image that they pull.
@@ -17,7 +17,7 @@ type Fleet struct {
 	Seed   uint64
 	Family string
 	About  string // for the scenario file
-	// EarlierPulls is how many other images the hosts have pulled before: see netsim.Scenario.
+	// EarlierPulls is how many other images the hosts have pulled before: see spec.Scenario.
 	EarlierPulls int
 	// Manifest makes the clients ask for the manifest before the layers, as real ones do.
 	Manifest bool
@@ -101,7 +101,7 @@ const settle = 10 * time.Second
 func (f Fleet) Name() string { return fmt.Sprintf("%s-%d", f.Family, f.Seed) }
 
 // Scenario returns the scenario of the fleet's file.
-func (f Fleet) Scenario() (*netsim.Scenario, error) { return netsim.Parse(f.Name()+".yaml", f.File()) }
+func (f Fleet) Scenario() (*spec.Scenario, error) { return spec.Parse(f.Name()+".yaml", f.File()) }
 
 // File returns the fleet as a scenario file.
 func (f Fleet) File() []byte {

@@ -12,6 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // Verdict says how meshd did in a scenario.
@@ -41,8 +43,8 @@ type Verdict struct {
 
 // Judge checks a scenario against the promises. It fails if ctx ends, or if a direct pull cannot be
 // simulated.
-func Judge(ctx context.Context, s *netsim.Scenario) (Verdict, error) {
-	direct, err := withoutMesh(s).Run(ctx, netsim.Options{System: "direct", Workers: 1})
+func Judge(ctx context.Context, s *spec.Scenario) (Verdict, error) {
+	direct, err := netsim.Run(ctx, withoutMesh(s), netsim.Options{System: "direct", Workers: 1})
 	if err != nil {
 		return Verdict{}, fmt.Errorf("%s, direct: %w", s.Name, err)
 	}
@@ -83,8 +85,8 @@ func aboutCopies(b Breach) bool { return b.Promise != Complete && b.Promise != I
 
 // play runs a scenario with meshd. A run that stalls or breaks an invariant is a breach, not an
 // error.
-func play(ctx context.Context, s *netsim.Scenario, direct *netsim.Result) (*netsim.Result, []Breach, error) {
-	r, err := s.Run(ctx, netsim.Options{Workers: 1})
+func play(ctx context.Context, s *spec.Scenario, direct *report.Result) (*report.Result, []Breach, error) {
+	r, err := netsim.Run(ctx, s, netsim.Options{Workers: 1})
 	switch {
 	case err == nil:
 		return r, breaches(s, r, direct), nil
@@ -101,7 +103,7 @@ const standstill = 1e-9
 // withoutMesh returns the scenario in terms that the model of a direct pull knows. It removes what
 // only concerns nodes. Hosts and zones that are stopped or cut off get links that carry almost
 // nothing instead.
-func withoutMesh(s *netsim.Scenario) *netsim.Scenario {
+func withoutMesh(s *spec.Scenario) *spec.Scenario {
 	one := *s
 	one.Liars, one.Warm, one.Faults = nil, nil, slices.Clone(s.Faults)
 	for i := range one.Faults { // each keeps its index, which decides whom it hits
@@ -117,7 +119,7 @@ func withoutMesh(s *netsim.Scenario) *netsim.Scenario {
 	return &one
 }
 
-func waitingForPeers(s *netsim.Scenario) *netsim.Scenario {
+func waitingForPeers(s *spec.Scenario) *spec.Scenario {
 	one := *s
 	one.Swarm = map[string]string{}
 	maps.Copy(one.Swarm, s.Swarm)

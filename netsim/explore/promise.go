@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // Promise is something that users want of every pull. Only Complete always holds: no policy keeps
@@ -58,7 +59,7 @@ func breaks(list []Breach, p Promise) bool {
 
 // breaches returns the promises that a run broke, in the order of promises and for zones and hosts
 // only the worst case. direct is the same scenario without meshd.
-func breaches(s *netsim.Scenario, r, direct *netsim.Result) []Breach {
+func breaches(s *spec.Scenario, r, direct *report.Result) []Breach {
 	var all []Breach
 	add := func(p Promise, format string, args ...any) {
 		all = append(all, Breach{p, fmt.Sprintf(format, args...)})
@@ -88,7 +89,7 @@ func breaches(s *netsim.Scenario, r, direct *netsim.Result) []Breach {
 // mostInto returns the zone that the most copies entered. It looks at the zones that need a copy if
 // needed is true, and at the others if not. Hosts that cannot reach each other within their zone
 // need a copy each, so their copies count as one.
-func mostInto(s *netsim.Scenario, r *netsim.Result, needed bool) (name string, copies float64) {
+func mostInto(s *spec.Scenario, r *report.Result, needed bool) (name string, copies float64) {
 	for _, z := range s.Zones {
 		n := r.IntoZone[z.Name]
 		if z.Closed() {
@@ -105,23 +106,23 @@ func mostInto(s *netsim.Scenario, r *netsim.Result, needed bool) (name string, c
 // pulls there. There are two exceptions. A seed beside the registry keeps what it reads, so nothing
 // has to flow back to its zone, unless that seed fails. And if no seed is beside the registry and
 // only zones without pulls have seeds, the operator wants those seeds to read.
-func needsCopy(s *netsim.Scenario, z netsim.Zone) bool {
-	home := func(z netsim.Zone) bool { return z.Name == s.Origin.Zone }
-	seedsPull := slices.ContainsFunc(s.Arrivals, func(a netsim.Arrival) bool { return a.Seeds })
+func needsCopy(s *spec.Scenario, z spec.Zone) bool {
+	home := func(z spec.Zone) bool { return z.Name == s.Origin.Zone }
+	seedsPull := slices.ContainsFunc(s.Arrivals, func(a spec.Arrival) bool { return a.Seeds })
 	switch {
 	case home(z) && z.AllSeeds() > 0 && len(s.Faults) == 0:
 		return false
 	case z.Hosts > 0 || seedsPull:
 		return true
 	}
-	return !slices.ContainsFunc(s.Zones, func(o netsim.Zone) bool {
+	return !slices.ContainsFunc(s.Zones, func(o spec.Zone) bool {
 		return o.AllSeeds() > 0 && (o.Hosts > 0 || home(o))
 	})
 }
 
 // latest returns the host that overran its time most, and how long it took with meshd and directly.
 // host is empty if all were in time.
-func latest(s *netsim.Scenario, r, direct *netsim.Result) (host string, took, directly float64) {
+func latest(s *spec.Scenario, r, direct *report.Result) (host string, took, directly float64) {
 	factor, most := 1.0, 0.0
 	if s.Processors.Wait > 0 {
 		factor = busyFactor

@@ -3,7 +3,7 @@ package explore
 import (
 	"fmt"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
 )
 
 // Score sums up how meshd did in many fleets. A change to the policy is judged by it, because every
@@ -51,7 +51,7 @@ func (z LateZone) String() string {
 }
 
 // lateZones returns the late zones of a run. direct is the same scenario without meshd.
-func lateZones(r, direct *netsim.Result) []LateZone {
+func lateZones(r, direct *report.Result) []LateZone {
 	directly := map[string]float64{}
 	for _, z := range direct.ZoneTimes {
 		directly[z.Zone] = z.LastS

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
 )
 
 // recorded has two rows of the table that `meshd sim explore` prints. Update them when the policy
@@ -112,8 +112,8 @@ func TestEachFleetCountsOnceInTheScore(t *testing.T) {
 }
 
 func TestZoneIsHeldAgainstItsOwnDirectTime(t *testing.T) {
-	took := func(office, site float64) *netsim.Result {
-		return &netsim.Result{ZoneTimes: []netsim.ZoneTime{{Zone: "office", LastS: office}, {Zone: "site", LastS: site}}}
+	took := func(office, site float64) *report.Result {
+		return &report.Result{ZoneTimes: []report.ZoneTime{{Zone: "office", LastS: office}, {Zone: "site", LastS: site}}}
 	}
 	got := lateZones(took(12.5, 210), took(1, 100))
 	if want := []LateZone{{"office", 12.5, 1}}; !slices.Equal(got, want) {

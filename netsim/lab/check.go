@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/quantity"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // Limits of a scenario that one machine can run.
@@ -20,7 +22,7 @@ const (
 
 // Check returns an error if the lab cannot run a scenario. The error names the first field that
 // the lab does not support, with its line.
-func Check(s *netsim.Scenario) error {
+func Check(s *spec.Scenario) error {
 	bytes := int64(0)
 	for _, l := range s.Layers {
 		bytes += int64(l.Size) * int64(l.Count)
@@ -32,7 +34,7 @@ func Check(s *netsim.Scenario) error {
 	}{
 		{s.Nodes() > maxNodes, "zones", fmt.Sprintf("%d nodes, at most %d processes fit a machine", s.Nodes(), maxNodes)},
 		{len(s.Zones) > maxZones, "zones", fmt.Sprintf("at most %d zones have addresses", maxZones)},
-		{bytes*int64(s.Nodes()) > maxBytes, "layers", fmt.Sprintf("all nodes together would hold more than %v", netsim.Bytes(maxBytes))},
+		{bytes*int64(s.Nodes()) > maxBytes, "layers", fmt.Sprintf("all nodes together would hold more than %v", quantity.Bytes(maxBytes))},
 		{s.Pull.Unsized, "pull.unsized", "clients of the lab read the manifest, which has the sizes"},
 		{s.Origin.Down, "origin.down", "the image could not be pushed"},
 		{s.Origin.NoRange, "origin.no_range", "the lab's registry supports ranges"},
@@ -41,8 +43,8 @@ func Check(s *netsim.Scenario) error {
 		{s.Network.Loss > 0, "network.loss", "the router loses packets only when a queue is full"},
 		{len(s.Liars) > 0, "liars", "real nodes do not break the rules"},
 		{len(s.Warm) > 0, "warm", "disks are empty at the start"},
-		{slices.ContainsFunc(s.Layers, func(l netsim.Layer) bool { return len(l.PresentIn)+len(l.Cached) > 0 }), "layers", "disks are empty at the start"},
-		{slices.ContainsFunc(s.Zones, func(z netsim.Zone) bool { return z.Limits != netsim.Limits{} || z.SeedLimits != netsim.Limits{} }), "zones", "the lab's nodes have no limits"},
+		{slices.ContainsFunc(s.Layers, func(l spec.Layer) bool { return len(l.PresentIn)+len(l.Cached) > 0 }), "layers", "disks are empty at the start"},
+		{slices.ContainsFunc(s.Zones, func(z spec.Zone) bool { return z.Limits != spec.Limits{} || z.SeedLimits != spec.Limits{} }), "zones", "the lab's nodes have no limits"},
 		{s.EarlierPulls > 0, "earlier_pulls", "the lab has one image"},
 		{s.Churn.Rate > 0, "churn", "use faults and arrivals instead"},
 		{len(s.Swarm) > 0, "swarm", "the daemon's constants cannot be set from outside"},
@@ -75,7 +77,7 @@ func Check(s *netsim.Scenario) error {
 // checkZone refuses a zone with hosts that cannot be dialled, with a round trip between its hosts
 // that is longer than maxRTT, or with a link that is slower than minRate: too slow even for the
 // acknowledgements of TCP.
-func checkZone(s *netsim.Scenario, at string, z netsim.Zone) error {
+func checkZone(s *spec.Scenario, at string, z spec.Zone) error {
 	if z.Unreachable > 0 {
 		return refuse(s, at+"unreachable", "its router has no NAT, so every host can be dialled")
 	}
@@ -84,7 +86,7 @@ func checkZone(s *netsim.Scenario, at string, z netsim.Zone) error {
 	}
 	for _, c := range []struct {
 		field string
-		rate  netsim.Rate
+		rate  quantity.Rate
 		used  bool
 	}{
 		{"host.up", z.Host.Up, z.Hosts > 0},
@@ -95,14 +97,14 @@ func checkZone(s *netsim.Scenario, at string, z netsim.Zone) error {
 		{"in", z.In, len(s.Zones) > 1},
 	} {
 		if c.used && c.rate < minRate {
-			return refuse(s, at+c.field, fmt.Sprintf("at least %v a second, or TCP cannot even acknowledge", netsim.Bytes(minRate)))
+			return refuse(s, at+c.field, fmt.Sprintf("at least %v a second, or TCP cannot even acknowledge", quantity.Bytes(minRate)))
 		}
 	}
 	return nil
 }
 
-func refuse(s *netsim.Scenario, field, why string) error {
-	return s.Refuse(field, "not supported in the lab: %s", why)
+func refuse(s *spec.Scenario, field, why string) error {
+	return s.FieldError(field, "not supported in the lab: %s", why)
 }
 
 // Ready returns the names of the ready-made scenarios for the lab.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // Check refuses scenarios that the lab cannot run. Its error names line and field.
@@ -34,7 +35,7 @@ func TestCheckRefuses(t *testing.T) {
 	} {
 		t.Run(row.field, func(t *testing.T) {
 			err := Check(load(t, row.text))
-			var bad *netsim.Error
+			var bad *spec.Error
 			if !errors.As(err, &bad) {
 				t.Fatalf("error = %v", err)
 			}

@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
 )
 
 // The simulator counts as accurate if its results differ from the lab's by no more than this:
@@ -19,13 +19,13 @@ const (
 
 // Pair is a scenario's result from the simulator and from the lab.
 type Pair struct {
-	Simulated *netsim.Result
+	Simulated *report.Result
 	Measured  *Result
 	Chain     *Result // of the chain of proxies; nil if that did not run
 	Proxies   *Result // of the proxies in each zone; nil if those did not run
 	// Direct and SimulatedDirect are those without any mirror; nil if that did not run.
 	Direct          *Result
-	SimulatedDirect *netsim.Result
+	SimulatedDirect *report.Result
 }
 
 // WriteSystems writes a table in which each scenario has one line for the simulator, one for the

@@ -6,24 +6,24 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
 )
 
 // Simulator and lab may differ by 15 % of the time and by 0.03 copies. Larger differences are
 // named and marked.
 func TestComparison(t *testing.T) {
-	sim := netsim.Result{Scenario: "x", LastS: 10, OriginCopies: 1, ZoneCopies: 1}
+	sim := report.Result{Scenario: "x", LastS: 10, OriginCopies: 1, ZoneCopies: 1}
 	for _, row := range []struct {
 		name string
-		lab  netsim.Result
+		lab  report.Result
 		want []string
 	}{
 		{"the same", sim, nil},
-		{"largest valid difference", netsim.Result{LastS: 11.7, OriginCopies: 1.0299, ZoneCopies: 0.971}, nil},
-		{"lab slower", netsim.Result{LastS: 11.8, OriginCopies: 1, ZoneCopies: 1}, []string{"last s"}},
-		{"lab faster", netsim.Result{LastS: 8.6, OriginCopies: 1, ZoneCopies: 1}, []string{"last s"}},
-		{"more copies", netsim.Result{LastS: 10, OriginCopies: 1.04, ZoneCopies: 0.96}, []string{"origin copies", "zone copies"}},
-		{"a host failed", netsim.Result{LastS: 10, OriginCopies: 1, ZoneCopies: 1, Failed: 1}, []string{"failed"}},
+		{"largest valid difference", report.Result{LastS: 11.7, OriginCopies: 1.0299, ZoneCopies: 0.971}, nil},
+		{"lab slower", report.Result{LastS: 11.8, OriginCopies: 1, ZoneCopies: 1}, []string{"last s"}},
+		{"lab faster", report.Result{LastS: 8.6, OriginCopies: 1, ZoneCopies: 1}, []string{"last s"}},
+		{"more copies", report.Result{LastS: 10, OriginCopies: 1.04, ZoneCopies: 0.96}, []string{"origin copies", "zone copies"}},
+		{"a host failed", report.Result{LastS: 10, OriginCopies: 1, ZoneCopies: 1, Failed: 1}, []string{"failed"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			p := Pair{Simulated: &sim, Measured: &Result{Result: row.lab, CPUBusy: 0.5, IntoZoneWire: map[string]float64{"b": 1.07}}}

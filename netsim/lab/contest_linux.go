@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
 
@@ -23,9 +23,9 @@ const settle = 10 * time.Second
 // meshd, meshd-content (with --containerd-content), spegel, proxy (a caching proxy for each zone) or
 // direct. It needs root, and the programs that `make lab` builds into the folder rivals beside the
 // meshd binary.
-func RunContest(ctx context.Context, s *netsim.Scenario, system string, opts Options) (r *Contest, err error) {
+func RunContest(ctx context.Context, s *spec.Scenario, system string, opts Options) (r *Contest, err error) {
 	if len(s.Faults) > 0 {
-		return nil, s.Refuse("faults", "not supported with --rival")
+		return nil, s.FieldError("faults", "not supported with --rival")
 	}
 	err = with(ctx, s, opts, func(l *labRun) error {
 		r, err = (&contest{labRun: l, system: system}).run(ctx)

@@ -4,7 +4,8 @@ import (
 	"container/heap"
 	"time"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
+	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
 // Limits of a fabric. The queue of a pipe has room for what the pipe carries within queueTime, but
@@ -96,7 +97,7 @@ type packet struct {
 }
 
 // newFabric returns the fabric of a scenario.
-func newFabric(s *netsim.Scenario, p *netsim.Script) *fabric {
+func newFabric(s *spec.Scenario, p *vnet.Script) *fabric {
 	n := len(s.Zones)
 	f := &fabric{zones: n, home: p.Home, counts: make([]count, n+1), pairs: map[[2]int]*pipe{}}
 	for _, z := range s.Zones {
@@ -115,7 +116,7 @@ func newFabric(s *netsim.Scenario, p *netsim.Script) *fabric {
 
 // route returns the hops from one port to another. The pipe of a pair of zones exists once for
 // each direction, and the registry shares it with the nodes of its zone.
-func (f *fabric) route(s *netsim.Scenario, p *netsim.Script, egress *pipe, from, to int) []hop {
+func (f *fabric) route(s *spec.Scenario, p *vnet.Script, egress *pipe, from, to int) []hop {
 	var hops []hop
 	if from == f.zones {
 		hops = append(hops, hop{pipe: egress})
@@ -144,7 +145,7 @@ func (f *fabric) route(s *netsim.Scenario, p *netsim.Script, egress *pipe, from,
 	return hops
 }
 
-func pairRate(s *netsim.Scenario, a, b int) float64 {
+func pairRate(s *spec.Scenario, a, b int) float64 {
 	for _, p := range s.WAN.Pairs {
 		if a >= 0 && b >= 0 && (p.A == s.Zones[a].Name && p.B == s.Zones[b].Name || p.A == s.Zones[b].Name && p.B == s.Zones[a].Name) {
 			return float64(p.Rate)

@@ -5,12 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
+	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
-func load(t testing.TB, text string) *netsim.Scenario {
+func load(t testing.TB, text string) *spec.Scenario {
 	t.Helper()
-	s, err := netsim.Parse("x.yaml", []byte("name: x\nlayers: [{size: 1MiB}]\n"+text))
+	s, err := spec.Parse("x.yaml", []byte("name: x\nlayers: [{size: 1MiB}]\n"+text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +34,7 @@ const (
 func testFabric(t testing.TB, text string) *fabric {
 	t.Helper()
 	s := load(t, text)
-	return newFabric(s, s.Script())
+	return newFabric(s, vnet.NewScript(s))
 }
 
 // leaves offers n packets to the fabric at the same time and returns when each of them arrives,

@@ -8,6 +8,8 @@ import (
 
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/plan"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
 
@@ -16,9 +18,9 @@ const sampleWait = 3 * time.Second
 
 // RunForecast runs a scenario with real nodes. Then it plans the rollout of another image of the same
 // size from what one node says, without the scenario, and rolls that image out.
-func RunForecast(ctx context.Context, s *netsim.Scenario, opts Options) (f *Forecast, err error) {
+func RunForecast(ctx context.Context, s *spec.Scenario, opts Options) (f *Forecast, err error) {
 	if len(s.Faults) > 0 {
-		return nil, s.Refuse("faults", "not supported with --plan")
+		return nil, s.FieldError("faults", "not supported with --plan")
 	}
 	next := *s // the lab changes its seed
 	err = with(ctx, &next, opts, func(l *labRun) error {
@@ -57,12 +59,12 @@ func (l *labRun) makePlan(ctx context.Context, image string) (*Forecast, error) 
 	if err != nil {
 		return nil, err
 	}
-	s, err := netsim.Parse("the scenario of the mesh", text)
+	s, err := spec.Parse("the scenario of the mesh", text)
 	if err != nil {
 		return nil, err
 	}
-	p, err := plan.Make(ctx, []*netsim.Scenario{s}, func(ctx context.Context, s *netsim.Scenario, o netsim.Options) (*netsim.Result, error) {
-		return s.Run(ctx, o)
+	p, err := plan.Make(ctx, []*spec.Scenario{s}, func(ctx context.Context, s *spec.Scenario, o netsim.Options) (*report.Result, error) {
+		return netsim.Run(ctx, s, o)
 	})
 	return &Forecast{Scenario: string(text), Plan: p}, err
 }

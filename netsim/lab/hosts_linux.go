@@ -13,9 +13,11 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
-	"github.com/meshd-project/meshd/netsim"
-	"github.com/meshd-project/meshd/netsim/testbed"
 	"golang.org/x/sys/unix"
+
+	"github.com/meshd-project/meshd/netsim/spec"
+	"github.com/meshd-project/meshd/netsim/testbed"
+	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
 // hosts has the processes of a lab: on each host a node, a proxy or nothing. One goroutine
@@ -25,8 +27,8 @@ type hosts struct {
 	dir      string
 	logs     string // directory for the logs of the hosts
 	wires    *wires
-	scenario *netsim.Scenario
-	nodes    []netsim.Node
+	scenario *spec.Scenario
+	nodes    []vnet.Node
 	registry *testbed.Registry
 	all      []*host // in the order of Script.Nodes
 	others   []*testbed.Process
@@ -35,7 +37,7 @@ type hosts struct {
 // host is a host, and the process on it from which its client pulls.
 type host struct {
 	*testbed.Node // its Process is nil before the start, and if the host runs no node or proxy
-	script        netsim.Node
+	script        vnet.Node
 	flags         []string // of its node alone
 	address       string
 	proxy         string // HOST:PORT of the proxy that its client uses; set by startProxies
@@ -44,7 +46,7 @@ type host struct {
 	dead bool // killed by a fault or at the end
 }
 
-func newHosts(program, dir, logs string, w *wires, s *netsim.Scenario, p *netsim.Script) *hosts {
+func newHosts(program, dir, logs string, w *wires, s *spec.Scenario, p *vnet.Script) *hosts {
 	h := &hosts{program: program, dir: dir, logs: logs, wires: w, scenario: s, nodes: p.Nodes, registry: testbed.NewRegistry()}
 	inZone := make([]int, len(s.Zones))
 	for i, n := range p.Nodes {

@@ -16,13 +16,13 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
 
 // NewImage returns the image of a scenario, with layers that take as long to unpack as real ones:
 // they have many files, which gzip compresses to a third. The same scenario gives the same image.
-func NewImage(s *netsim.Scenario) (v1.Image, error) {
+func NewImage(s *spec.Scenario) (v1.Image, error) {
 	var sizes []int
 	for _, l := range s.Layers {
 		for range l.Count {

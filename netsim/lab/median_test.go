@@ -3,13 +3,13 @@ package lab
 import (
 	"testing"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
 )
 
 // Median returns the median of each figure over several runs, while a failure in any run shows.
 func TestMedian(t *testing.T) {
 	run := func(last, first, cpu, copies float64, failed int) *Result {
-		return &Result{Result: netsim.Result{LastS: last, FirstByteS: first, OriginCopies: copies, Failed: failed}, CPUS: cpu}
+		return &Result{Result: report.Result{LastS: last, FirstByteS: first, OriginCopies: copies, Failed: failed}, CPUS: cpu}
 	}
 	runs := []*Result{run(9, 1, 20, 1.29, 0), run(5, 3, 10, 1, 1), run(7, 2, 30, 1, 0)}
 	r := Median(runs)

@@ -1,11 +1,13 @@
 package lab
 
-import "github.com/meshd-project/meshd/netsim"
+import (
+	"github.com/meshd-project/meshd/netsim/vnet"
+)
 
 // proxiesOf returns, for each node, the index of the node whose caching proxy it pulls through.
 // Each seed runs a proxy, and the other nodes of its zone are dealt out among the seeds. In a zone
 // without a seed, the first host runs the proxy. A node that runs a proxy uses its own.
-func proxiesOf(nodes []netsim.Node) []int {
+func proxiesOf(nodes []vnet.Node) []int {
 	servers := map[int][]int{} // by zone
 	for i, n := range nodes {
 		if n.Seed {

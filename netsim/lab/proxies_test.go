@@ -4,20 +4,20 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
 func TestHostsShareTheProxiesOfTheirZone(t *testing.T) {
-	hostA, seedA := netsim.Node{Zone: 0}, netsim.Node{Zone: 0, Seed: true}
-	hostB, seedB := netsim.Node{Zone: 1}, netsim.Node{Zone: 1, Seed: true}
+	hostA, seedA := vnet.Node{Zone: 0}, vnet.Node{Zone: 0, Seed: true}
+	hostB, seedB := vnet.Node{Zone: 1}, vnet.Node{Zone: 1, Seed: true}
 	for _, row := range []struct {
 		name  string
-		nodes []netsim.Node
+		nodes []vnet.Node
 		want  []int
 	}{
-		{"a seed in each zone", []netsim.Node{hostA, hostA, seedA, hostB, seedB}, []int{2, 2, 2, 4, 4}},
-		{"two seeds take turns", []netsim.Node{hostA, hostA, hostA, hostA, seedA, seedA}, []int{4, 5, 4, 5, 4, 5}},
-		{"a zone without a seed", []netsim.Node{hostA, seedA, hostB, hostB}, []int{1, 1, 2, 2}},
+		{"a seed in each zone", []vnet.Node{hostA, hostA, seedA, hostB, seedB}, []int{2, 2, 2, 4, 4}},
+		{"two seeds take turns", []vnet.Node{hostA, hostA, hostA, hostA, seedA, seedA}, []int{4, 5, 4, 5, 4, 5}},
+		{"a zone without a seed", []vnet.Node{hostA, seedA, hostB, hostB}, []int{1, 1, 2, 2}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			if got := proxiesOf(row.nodes); !slices.Equal(got, row.want) {

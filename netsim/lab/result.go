@@ -3,7 +3,7 @@ package lab
 import (
 	"io"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
 )
 
 // Options are the settings of a run that are not part of the scenario.
@@ -36,9 +36,9 @@ func (o Options) system() string {
 }
 
 // Result is the result of a run in the form of a simulated one, plus figures that only the lab
-// has. Figures that cannot be seen from outside a process are 0; see netsim.Scenario.Result.
+// has. Figures that cannot be seen from outside a process are 0; see spec.Scenario.Result.
 type Result struct {
-	netsim.Result
+	report.Result
 	WallS float64 `json:"wall_s"`
 	// Runs is the number of runs that Median summed up, and OriginCopiesMost the largest number of
 	// copies that the registry sent in one of them.

@@ -12,7 +12,10 @@ import (
 
 	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/quantity"
+	"github.com/meshd-project/meshd/netsim/spec"
 	"github.com/meshd-project/meshd/netsim/testbed"
+	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
 // startTimeout is how long it may take to start the mesh and push the image, both together.
@@ -24,7 +27,7 @@ const askTimeout = 5 * time.Second // for the status of a node
 // processes of the same binary, in a temporary directory. It needs root. When it returns,
 // everything that it created is gone. It fails if Check does or if the processes cannot be set up;
 // hosts that fail are part of the result.
-func Run(ctx context.Context, s *netsim.Scenario, opts Options) (r *Result, err error) {
+func Run(ctx context.Context, s *spec.Scenario, opts Options) (r *Result, err error) {
 	if opts.Direct && len(s.Faults) > 0 {
 		return nil, refuse(s, "faults", "a direct pull has no nodes that could fail")
 	}
@@ -39,7 +42,7 @@ func Run(ctx context.Context, s *netsim.Scenario, opts Options) (r *Result, err 
 }
 
 // with builds the network of a scenario, calls run, and removes everything again.
-func with(ctx context.Context, s *netsim.Scenario, opts Options, run func(*labRun) error) (err error) {
+func with(ctx context.Context, s *spec.Scenario, opts Options, run func(*labRun) error) (err error) {
 	if err := Check(s); err != nil {
 		return err
 	}
@@ -55,7 +58,7 @@ func with(ctx context.Context, s *netsim.Scenario, opts Options, run func(*labRu
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	l := &labRun{scenario: s, script: s.Script(), opts: opts, wires: &wires{}}
+	l := &labRun{scenario: s, script: vnet.NewScript(s), opts: opts, wires: &wires{}}
 	defer l.wires.close()
 	if err := l.wires.build(s, l.script); err != nil {
 		return err
@@ -81,8 +84,8 @@ func with(ctx context.Context, s *netsim.Scenario, opts Options, run func(*labRu
 
 // labRun is a run of one scenario.
 type labRun struct {
-	scenario *netsim.Scenario
-	script   *netsim.Script
+	scenario *spec.Scenario
+	script   *vnet.Script
 	opts     Options
 	wires    *wires
 	router   *router
@@ -106,7 +109,7 @@ func (l *labRun) run(ctx context.Context) (*Result, error) {
 
 // rollOut carries out the script with an image that the registry has.
 func (l *labRun) rollOut(ctx context.Context, img *testbed.Image) (*Result, error) {
-	l.log("pulling %v", netsim.Bytes(img.Size))
+	l.log("pulling %v", quantity.Bytes(img.Size))
 	clients, before := l.play(ctx, img)
 	now := l.usage()
 	if l.opts.system() == systemMesh {
@@ -252,7 +255,7 @@ func sleepUntil(ctx context.Context, at time.Time) bool {
 }
 
 // strike applies a fault at its time and takes it back at its end.
-func (l *labRun) strike(ctx context.Context, start time.Time, k netsim.Strike) {
+func (l *labRun) strike(ctx context.Context, start time.Time, k vnet.Strike) {
 	if !sleepUntil(ctx, start.Add(k.At)) {
 		return
 	}
@@ -264,25 +267,25 @@ func (l *labRun) strike(ctx context.Context, start time.Time, k netsim.Strike) {
 }
 
 // harm applies a fault if on is set, and otherwise ends it.
-func (l *labRun) harm(k netsim.Strike, on bool) {
+func (l *labRun) harm(k vnet.Strike, on bool) {
 	factor := k.Factor
 	if !on {
 		factor = 1 / k.Factor
 	}
 	var err error
 	switch k.Harm {
-	case netsim.HarmKill:
+	case vnet.HarmKill:
 		if k.Silent { // before the kill, so that its connections are not reset
 			err = l.wires.unplug(k.Node)
 		}
 		l.hosts.all[k.Node].kill()
-	case netsim.HarmStop:
+	case vnet.HarmStop:
 		err = l.hosts.all[k.Node].halt(on)
-	case netsim.HarmSlow:
+	case vnet.HarmSlow:
 		err = l.wires.slow(k.Node, factor)
-	case netsim.HarmCut:
+	case vnet.HarmCut:
 		l.router.change(func(f *fabric) { f.cut(k.Zone, on) })
-	case netsim.HarmPipe:
+	case vnet.HarmPipe:
 		l.router.change(func(f *fabric) { f.scale(k.Zone, factor) })
 	}
 	if err != nil {
@@ -317,7 +320,7 @@ func (l *labRun) result(ctx context.Context, img *testbed.Image, c *clients, int
 		m.Into[z] = into[z].payload
 		wire[zone.Name] = float64(into[z].packets) / float64(img.Size)
 	}
-	r := &Result{Result: *l.scenario.Result(l.script, m), IntoZoneWire: wire, Congestion: congestion, RaceBytes: raced, Errors: map[string]string{}}
+	r := &Result{Result: *m.Result(l.scenario, l.script), IntoZoneWire: wire, Congestion: congestion, RaceBytes: raced, Errors: map[string]string{}}
 	for i, err := range c.errs {
 		if err != nil && !m.Killed[i] {
 			r.Errors[l.script.Nodes[i].Name] = err.Error()

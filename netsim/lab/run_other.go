@@ -6,11 +6,11 @@ import (
 	"context"
 	"errors"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // Run fails: the lab needs Linux.
-func Run(_ context.Context, s *netsim.Scenario, _ Options) (*Result, error) {
+func Run(_ context.Context, s *spec.Scenario, _ Options) (*Result, error) {
 	if err := Check(s); err != nil {
 		return nil, err
 	}
@@ -18,12 +18,12 @@ func Run(_ context.Context, s *netsim.Scenario, _ Options) (*Result, error) {
 }
 
 // RunContest fails: the lab needs Linux.
-func RunContest(context.Context, *netsim.Scenario, string, Options) (*Contest, error) {
+func RunContest(context.Context, *spec.Scenario, string, Options) (*Contest, error) {
 	return nil, errLinux
 }
 
 // RunForecast fails: the lab needs Linux.
-func RunForecast(context.Context, *netsim.Scenario, Options) (*Forecast, error) {
+func RunForecast(context.Context, *spec.Scenario, Options) (*Forecast, error) {
 	return nil, errLinux
 }
 

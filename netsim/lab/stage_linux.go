@@ -7,7 +7,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
 
@@ -22,7 +22,7 @@ type Stage struct {
 
 // WithStage builds the network of a scenario, pushes img to its registry, and calls run. Then it
 // ends all processes and removes everything. It needs root.
-func WithStage(ctx context.Context, s *netsim.Scenario, img v1.Image, run func(*Stage)) error {
+func WithStage(ctx context.Context, s *spec.Scenario, img v1.Image, run func(*Stage)) error {
 	return with(ctx, s, Options{}, func(l *labRun) error {
 		image, err := l.hosts.serve(ctx, img)
 		if err != nil {

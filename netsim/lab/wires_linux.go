@@ -12,7 +12,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
+	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
 // Limits of the registry's send buffer for a connection, in bytes. The largest is Linux's default.
@@ -24,7 +25,7 @@ const (
 // registrySend returns how large the registry's send buffer for a connection may become: enough to
 // fill the longest and fastest path. With more, the registry would count too much if clients die:
 // it counts bytes in the buffer as written, even if the client never gets them.
-func registrySend(s *netsim.Scenario, p *netsim.Script) int {
+func registrySend(s *spec.Scenario, p *vnet.Script) int {
 	size := minRegistrySend
 	for _, n := range p.Nodes {
 		inFlight := float64(min(n.Down, s.Origin.Egress)) * 2 * p.ToOrigin[n.Zone].Seconds()
@@ -64,7 +65,7 @@ type card struct {
 
 // build creates the namespaces and links of a scenario. The caller closes the wires, also after an
 // error.
-func (w *wires) build(s *netsim.Scenario, p *netsim.Script) error {
+func (w *wires) build(s *spec.Scenario, p *vnet.Script) error {
 	for z := range s.Zones {
 		if err := w.addZone(z); err != nil {
 			return fmt.Errorf("set up zone %s: %w", s.Zones[z].Name, err)
@@ -150,7 +151,7 @@ func createTUN() (*os.File, error) {
 }
 
 // addHost creates a host's namespace and its card, and connects the card to the zone's bridge.
-func (w *wires) addHost(n netsim.Node, i int) error {
+func (w *wires) addHost(n vnet.Node, i int) error {
 	ns, err := newNamespace()
 	if err != nil {
 		return err

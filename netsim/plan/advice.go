@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // A placement of seeds is better if it saves a tenth of one figure, and makes the others hardly
@@ -107,7 +107,7 @@ func (p *planner) seedAdvice() string {
 func (p *planner) linkAdvice() string {
 	now, s := &p.AsItIs, p.rollouts[p.main]
 	link, ok := strings.CutPrefix(now.result.Bound, "pipe ")
-	if !ok || now.TimeAssumed || now.result.BoundS <= now.LastS/2 || slices.ContainsFunc(s.Zones, func(z netsim.Zone) bool {
+	if !ok || now.TimeAssumed || now.result.BoundS <= now.LastS/2 || slices.ContainsFunc(s.Zones, func(z spec.Zone) bool {
 		return link == "into "+z.Name && isGuess(z.In, z.Assumed.In) || link == "out of "+z.Name && isGuess(z.Out, z.Assumed.Out)
 	}) {
 		return ""

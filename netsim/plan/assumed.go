@@ -5,27 +5,28 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/quantity"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // load is the bytes that a rollout moves over a link.
 type load struct {
 	bytes int64
-	rate  netsim.Rate // 0: no limit
-	guess netsim.Guess
+	rate  quantity.Rate // 0: no limit
+	guess spec.Guess
 }
 
 // isGuess reports whether a rate still has the value that was assumed for it.
-func isGuess(r netsim.Rate, g netsim.Guess) bool { return g.Rate > 0 && r == g.Rate }
+func isGuess(r quantity.Rate, g spec.Guess) bool { return g.Rate > 0 && r == g.Rate }
 
 // registryGuessed reports whether the zone of the registry is assumed, and could be another one.
-func registryGuessed(s *netsim.Scenario) bool {
+func registryGuessed(s *spec.Scenario) bool {
 	return len(s.Zones) > 1 && s.Origin.Zone != "" && s.Origin.Zone == s.Origin.Assumed.Zone
 }
 
 // timeAssumed reports whether the time of a case rests on an assumed rate. It does not if a known
 // link alone needs most of that time, and the assumed links have been seen to keep up with it.
-func timeAssumed(s *netsim.Scenario, c *Case, mesh bool) bool {
+func timeAssumed(s *spec.Scenario, c *Case, mesh bool) bool {
 	if !mesh && registryGuessed(s) { // it is then unknown which links the copies cross
 		return true
 	}
@@ -45,7 +46,7 @@ func timeAssumed(s *netsim.Scenario, c *Case, mesh bool) bool {
 // overtakesPeers reports whether hosts in a case find the registry faster than their peers, and read
 // further copies from it. Each zone races its peers on its own, so a fraction of a second between
 // two pulls can decide whether one zone reads the registry or both do.
-func overtakesPeers(s *netsim.Scenario, c *Case) bool {
+func overtakesPeers(s *spec.Scenario, c *Case) bool {
 	var copies int64 // that the mesh reads without races
 	for _, z := range s.Zones {
 		if z.Hosts > 0 && (isSet(s, "keep_in_zone") || copies == 0) {
@@ -56,13 +57,13 @@ func overtakesPeers(s *netsim.Scenario, c *Case) bool {
 }
 
 // isSet reports whether a scenario switches a setting of the policy on.
-func isSet(s *netsim.Scenario, name string) bool {
+func isSet(s *spec.Scenario, name string) bool {
 	on, _ := strconv.ParseBool(s.Swarm[name])
 	return on
 }
 
 // loads returns what the rollout of a case has to move over each link, and through each limit of meshd.
-func loads(s *netsim.Scenario, c *Case, mesh bool) []load {
+func loads(s *spec.Scenario, c *Case, mesh bool) []load {
 	t := &c.Rollout
 	all := []load{{t.Registry, s.Origin.Egress, s.Origin.Assumed.Egress}}
 	for i, z := range s.Zones {
@@ -81,9 +82,9 @@ func loads(s *netsim.Scenario, c *Case, mesh bool) []load {
 		if !mesh {
 			continue
 		}
-		readers := z.Limits.Origin * netsim.Rate(z.Hosts)
+		readers := z.Limits.Origin * quantity.Rate(z.Hosts)
 		if c.Seeds[i] > 0 {
-			readers = cmp.Or(z.SeedLimits.Origin, z.SeedLimits.Download) * netsim.Rate(c.Seeds[i])
+			readers = cmp.Or(z.SeedLimits.Origin, z.SeedLimits.Download) * quantity.Rate(c.Seeds[i])
 		}
 		all = append(all, load{bytes: lacks, rate: z.Limits.Download}, load{bytes: t.Between[len(s.Zones)][i], rate: readers})
 	}
@@ -91,18 +92,18 @@ func loads(s *netsim.Scenario, c *Case, mesh bool) []load {
 }
 
 // lastHostLacks returns how many bytes meshd lacks on the host of a zone that has the least cached.
-func lastHostLacks(s *netsim.Scenario, z *netsim.Zone) int64 {
+func lastHostLacks(s *spec.Scenario, z *spec.Zone) int64 {
 	return sumLacking(s, z, func(hosts int) int { return min(hosts, 1) })
 }
 
 // hostsLack returns the bytes that meshd lacks on all hosts of a zone together.
-func hostsLack(s *netsim.Scenario, z *netsim.Zone) int64 {
+func hostsLack(s *spec.Scenario, z *spec.Zone) int64 {
 	return sumLacking(s, z, func(hosts int) int { return hosts })
 }
 
 // sumLacking adds up the sizes of the layers. times gets the number of the zone's hosts that lack a
 // layer, and returns how often that layer counts.
-func sumLacking(s *netsim.Scenario, z *netsim.Zone, times func(hosts int) int) (n int64) {
+func sumLacking(s *spec.Scenario, z *spec.Zone, times func(hosts int) int) (n int64) {
 	if s.Lacks(z.Name) == 0 {
 		return 0
 	}

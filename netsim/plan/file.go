@@ -233,7 +233,7 @@ func (s *survey) cached(i int) string {
 		hosts, seeds := 0, false
 		for _, h := range s.Hosts {
 			switch {
-			case h.Zone != z.Name || !h.has(i, s.Image):
+			case h.Zone != z.Name || !h.has(i):
 			case h.Seed:
 				seeds = true
 			default:

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/quantity"
 )
 
 //go:embed report.html
@@ -123,7 +123,7 @@ func (p *Plan) matrices() []matrix {
 	return all
 }
 
-func bitRate(r netsim.Rate) string {
+func bitRate(r quantity.Rate) string {
 	if r*8 >= 1e9 {
 		return fmt.Sprintf("%.3g Gbit/s", r*8/1e9)
 	}

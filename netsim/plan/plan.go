@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/quantity"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // Plan compares three ways to roll images out in a fleet.
@@ -25,11 +28,11 @@ type Plan struct {
 
 // Zone is a site and its link to all others, with rates in bytes a second.
 type Zone struct {
-	Name     string      `json:"name"`
-	Hosts    int         `json:"hosts"`
-	In       netsim.Rate `json:"in"`
-	Out      netsim.Rate `json:"out"`
-	Registry bool        `json:"registry"` // it is here
+	Name     string        `json:"name"`
+	Hosts    int           `json:"hosts"`
+	In       quantity.Rate `json:"in"`
+	Out      quantity.Rate `json:"out"`
+	Registry bool          `json:"registry"` // it is here
 }
 
 // Case is one way to roll images out. Its lists are in the order of Plan.Zones.
@@ -42,7 +45,7 @@ type Case struct {
 	Rollout     Traffic `json:"rollout"`
 	Day         Traffic `json:"day"` // for images of which meshd has cached nothing
 
-	result *netsim.Result // of Plan.Rollout
+	result *report.Result // of Plan.Rollout
 }
 
 // Traffic is bytes by where they flow. Its lists are in the order of Plan.Zones.
@@ -55,20 +58,20 @@ type Traffic struct {
 	Between [][]int64 `json:"between"`
 }
 
-// Run simulates a scenario, as netsim.Scenario.Run does.
-type Run func(context.Context, *netsim.Scenario, netsim.Options) (*netsim.Result, error)
+// Run simulates a scenario, as spec.Run does.
+type Run func(context.Context, *spec.Scenario, netsim.Options) (*report.Result, error)
 
 // planner is a plan while it is made.
 type planner struct {
 	Plan
-	rollouts []*netsim.Scenario
+	rollouts []*spec.Scenario
 	main     int // index of Plan.Rollout
 	factor   float64
 	run      Run
 }
 
-// Make simulates the rollouts of one scenario file, as netsim.Expand returns them.
-func Make(ctx context.Context, rollouts []*netsim.Scenario, run Run) (*Plan, error) {
+// Make simulates the rollouts of one scenario file, as spec.Expand returns them.
+func Make(ctx context.Context, rollouts []*spec.Scenario, run Run) (*Plan, error) {
 	p, err := newPlanner(rollouts, run)
 	if err != nil {
 		return nil, err
@@ -104,8 +107,8 @@ func Make(ctx context.Context, rollouts []*netsim.Scenario, run Run) (*Plan, err
 	return &p.Plan, nil
 }
 
-func isCached(s *netsim.Scenario) bool {
-	return slices.ContainsFunc(s.Layers, func(l netsim.Layer) bool { return len(l.Cached) > 0 })
+func isCached(s *spec.Scenario) bool {
+	return slices.ContainsFunc(s.Layers, func(l spec.Layer) bool { return len(l.Cached) > 0 })
 }
 
 // useCaches runs Plan.Rollout again with the layers that meshd has cached. The figures of a day and
@@ -129,7 +132,7 @@ func (p *planner) useCaches(ctx context.Context) error {
 }
 
 // Runs returns how many simulations Make runs at most.
-func Runs(rollouts []*netsim.Scenario) int {
+func Runs(rollouts []*spec.Scenario) int {
 	n := len(rollouts) * (1 + len(placements(rollouts[0])))
 	if slices.ContainsFunc(rollouts, isCached) {
 		n += 2
@@ -137,10 +140,10 @@ func Runs(rollouts []*netsim.Scenario) int {
 	return n
 }
 
-func newPlanner(rollouts []*netsim.Scenario, run Run) (*planner, error) {
+func newPlanner(rollouts []*spec.Scenario, run Run) (*planner, error) {
 	s := rollouts[0]
 	if len(s.Sweep) > 0 {
-		return nil, s.Refuse("sweep", "a plan is for one fleet; use meshd sim run for sweeps")
+		return nil, s.FieldError("sweep", "a plan is for one fleet; use meshd sim run for sweeps")
 	}
 	p := &planner{rollouts: rollouts, factor: shrinkFactor(rollouts), run: run}
 	for _, z := range s.Zones {
@@ -160,7 +163,7 @@ func newPlanner(rollouts []*netsim.Scenario, run Run) (*planner, error) {
 		small := shrink(s, p.factor)
 		p.Notes = append(p.Notes, fmt.Sprintf("Scaled down to %d of %d hosts. With meshd, the whole fleet takes somewhat longer.",
 			countHosts(small), p.Hosts))
-		if slices.ContainsFunc(small.Zones, func(z netsim.Zone) bool { return allBehindNAT(&z) }) {
+		if slices.ContainsFunc(small.Zones, func(z spec.Zone) bool { return allBehindNAT(&z) }) {
 			p.Notes = append(p.Notes, "In the whole fleet, more of the hosts behind NAT may turn to the registry. meshd sim run simulates all hosts.")
 		}
 	}
@@ -173,7 +176,7 @@ func newPlanner(rollouts []*netsim.Scenario, run Run) (*planner, error) {
 	return p, nil
 }
 
-func timesADay(s *netsim.Scenario) float64 {
+func timesADay(s *spec.Scenario) float64 {
 	if r := s.Rollout(); r != nil {
 		return r.Times
 	}
@@ -181,7 +184,7 @@ func timesADay(s *netsim.Scenario) float64 {
 }
 
 // pulledBytes returns how many bytes all hosts of a run lack.
-func pulledBytes(s *netsim.Scenario) (n int64) {
+func pulledBytes(s *spec.Scenario) (n int64) {
 	for _, z := range s.Zones {
 		n += int64(z.Hosts) * s.Lacks(z.Name)
 	}
@@ -190,7 +193,7 @@ func pulledBytes(s *netsim.Scenario) (n int64) {
 
 // placements returns the numbers of seeds by zone that a plan tries, each once: as they are, none,
 // one beside the registry, one in each zone, and two. A zone without hosts keeps its seeds.
-func placements(s *netsim.Scenario) [][]int {
+func placements(s *spec.Scenario) [][]int {
 	all := make([][]int, 5)
 	for _, z := range s.Zones {
 		counts := []int{z.AllSeeds(), 0, 0, 1, 2}
@@ -215,7 +218,7 @@ func placements(s *netsim.Scenario) [][]int {
 
 // withSeeds returns a copy of a scenario with the given number of seeds in each zone. A host that
 // is no longer a seed goes on pulling, and a new seed gets a machine of its own.
-func withSeeds(s *netsim.Scenario, seeds []int) *netsim.Scenario {
+func withSeeds(s *spec.Scenario, seeds []int) *spec.Scenario {
 	placed := *s
 	placed.Zones = slices.Clone(s.Zones)
 	for i, n := range seeds {
@@ -255,14 +258,14 @@ func (p *planner) simulate(ctx context.Context, name, system string, seeds []int
 }
 
 // play runs one rollout with the seeds of a case, and sets the case's figures for a rollout.
-func (p *planner) play(ctx context.Context, c *Case, whole *netsim.Scenario, system string) error {
+func (p *planner) play(ctx context.Context, c *Case, whole *spec.Scenario, system string) error {
 	mesh := system == "meshd"
 	if mesh {
 		whole = withSeeds(whole, c.Seeds)
 	}
 	s := shrink(whole, p.factor)
-	s.Name, s.Limit, s.Settle = c.Name, netsim.Duration(limit), max(s.Settle, netsim.Duration(settle))
-	s.Faults, s.Liars, s.Warm, s.Churn = nil, nil, nil, netsim.Churn{}
+	s.Name, s.Limit, s.Settle = c.Name, quantity.Duration(limit), max(s.Settle, quantity.Duration(settle))
+	s.Faults, s.Liars, s.Warm, s.Churn = nil, nil, nil, spec.Churn{}
 	if mesh {
 		narrowForNAT(s, whole)
 	} else {

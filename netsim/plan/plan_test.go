@@ -8,15 +8,18 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/quantity"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
-func simulate(ctx context.Context, s *netsim.Scenario, opts netsim.Options) (*netsim.Result, error) {
-	return s.Run(ctx, opts)
+func simulate(ctx context.Context, s *spec.Scenario, opts netsim.Options) (*report.Result, error) {
+	return netsim.Run(ctx, s, opts)
 }
 
-func parse(t *testing.T, text string) *netsim.Scenario {
+func parse(t *testing.T, text string) *spec.Scenario {
 	t.Helper()
-	s, err := netsim.Parse("test.yaml", []byte(text))
+	s, err := spec.Parse("test.yaml", []byte(text))
 	if err != nil {
 		t.Fatalf("%v in\n%s", err, text)
 	}
@@ -25,14 +28,14 @@ func parse(t *testing.T, text string) *netsim.Scenario {
 
 func mustPlan(t *testing.T, text string) *Plan {
 	t.Helper()
-	p, err := Make(t.Context(), []*netsim.Scenario{parse(t, text)}, simulate)
+	p, err := Make(t.Context(), []*spec.Scenario{parse(t, text)}, simulate)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return p
 }
 
-func near[T int64 | float64 | netsim.Rate](got, want T) bool {
+func near[T int64 | float64 | quantity.Rate](got, want T) bool {
 	return math.Abs(float64(got-want)) <= 0.05*float64(want)
 }
 
@@ -56,11 +59,11 @@ rollouts: [{image: app, zones: [hq, site], times: 10}]
 
 func TestPlanFindsThePlaceForASeed(t *testing.T) {
 	// Only the time depends on the seeds here: one in the first zone halves it.
-	run := func(_ context.Context, s *netsim.Scenario, _ netsim.Options) (*netsim.Result, error) {
-		return &netsim.Result{LastS: 10 / float64(1+min(s.Zones[0].Seeds, 1))}, nil
+	run := func(_ context.Context, s *spec.Scenario, _ netsim.Options) (*report.Result, error) {
+		return &report.Result{LastS: 10 / float64(1+min(s.Zones[0].Seeds, 1))}, nil
 	}
 	s := parse(t, "name: x\nzones: [{name: a, hosts: 2}, {name: b, hosts: 2}]\nlayers: [{size: 1MB}]")
-	p, err := Make(t.Context(), []*netsim.Scenario{s}, run)
+	p, err := Make(t.Context(), []*spec.Scenario{s}, run)
 	if err != nil || !slices.Equal(p.Best.Seeds, []int{1, 0}) || !strings.Contains(p.Advice, "1 in a") {
 		t.Errorf("plan %+v, error %v", p, err)
 	}
@@ -91,7 +94,7 @@ func TestScaledPlanHasTheBytesOfTheWholeFleet(t *testing.T) {
 			s := parse(t, "name: x\nlayers: [{size: 4MB}]\nzones: ["+zones+"]")
 			var cases [2]Case
 			for i, factor := range []float64{1, 4} {
-				p, err := newPlanner([]*netsim.Scenario{s}, simulate)
+				p, err := newPlanner([]*spec.Scenario{s}, simulate)
 				if err != nil {
 					t.Fatal(err)
 				}

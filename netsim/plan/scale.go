@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/quantity"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // Limits of the fleet that a plan simulates, so that it takes less than a minute. Very large
@@ -18,7 +19,7 @@ const (
 
 // shrinkFactor returns by how much the number of hosts has to be divided; 1 if the fleet is small
 // enough.
-func shrinkFactor(rollouts []*netsim.Scenario) float64 {
+func shrinkFactor(rollouts []*spec.Scenario) float64 {
 	hosts, pieces := countHosts(rollouts[0]), 1
 	for _, s := range rollouts {
 		for _, l := range s.Layers {
@@ -30,7 +31,7 @@ func shrinkFactor(rollouts []*netsim.Scenario) float64 {
 	return float64(hosts) / float64(min(hosts, maxHosts, max(maxPieces/pieces, minHosts)))
 }
 
-func countHosts(s *netsim.Scenario) int {
+func countHosts(s *spec.Scenario) int {
 	n := 0
 	for _, z := range s.Zones {
 		n += z.Hosts
@@ -39,7 +40,7 @@ func countHosts(s *netsim.Scenario) int {
 }
 
 // shrink returns a copy of a scenario with fewer hosts. A zone that has several keeps two.
-func shrink(s *netsim.Scenario, factor float64) *netsim.Scenario {
+func shrink(s *spec.Scenario, factor float64) *spec.Scenario {
 	small := *s
 	small.Zones, small.Layers = slices.Clone(s.Zones), slices.Clone(s.Layers)
 	for i := range small.Zones {
@@ -49,14 +50,14 @@ func shrink(s *netsim.Scenario, factor float64) *netsim.Scenario {
 			// One of the few hosts stands for many, but a seed stands only for itself.
 			z.SeedsAmongHosts = min(z.SeedsAmongHosts, z.Hosts)
 			z.SeparateSeeds()
-			z.Unreachable = netsim.Share(keep(whole.UnreachableHosts(), whole.OrdinaryHosts(), z.Hosts)) / netsim.Share(z.Hosts)
+			z.Unreachable = quantity.Share(keep(whole.UnreachableHosts(), whole.OrdinaryHosts(), z.Hosts)) / quantity.Share(z.Hosts)
 		}
 	}
 	for i := range small.Layers {
 		l := &small.Layers[i]
 		l.Cached = slices.Clone(l.Cached)
 		for k, c := range l.Cached {
-			z := slices.IndexFunc(s.Zones, func(z netsim.Zone) bool { return z.Name == c.Zone })
+			z := slices.IndexFunc(s.Zones, func(z spec.Zone) bool { return z.Name == c.Zone })
 			l.Cached[k].Hosts = keep(c.Hosts, s.Zones[z].Hosts, small.Zones[z].Hosts)
 		}
 	}
@@ -75,23 +76,23 @@ func keep(n, all, few int) int {
 
 // allBehindNAT reports whether no host of a zone can be dialled. Such hosts cannot send to each other,
 // so each copy loads a seed of the zone or the zone's link.
-func allBehindNAT(z *netsim.Zone) bool { return z.Hosts > 0 && z.UnreachableHosts() >= z.Hosts }
+func allBehindNAT(z *spec.Zone) bool { return z.Hosts > 0 && z.UnreachableHosts() >= z.Hosts }
 
 // narrowForNAT slows down the links that serve each host behind NAT separately, in proportion to
 // how many such hosts a shrunk scenario has lost. The times with meshd are then those of the whole
 // fleet.
-func narrowForNAT(small, whole *netsim.Scenario) {
-	var few, all netsim.Rate // copies that go to zones from outside
+func narrowForNAT(small, whole *spec.Scenario) {
+	var few, all quantity.Rate // copies that go to zones from outside
 	for i := range small.Zones {
-		z, hosts := &small.Zones[i], netsim.Rate(whole.Zones[i].Hosts)
-		switch kept := netsim.Rate(z.Hosts) / max(hosts, 1); {
+		z, hosts := &small.Zones[i], quantity.Rate(whole.Zones[i].Hosts)
+		switch kept := quantity.Rate(z.Hosts) / max(hosts, 1); {
 		case !allBehindNAT(z):
 			few, all = few+1, all+1
 		case z.Seeds > 0:
 			few, all = few+1, all+1
 			slowDown(&z.SeedHost, &z.SeedLimits, kept)
 		default:
-			few, all = few+netsim.Rate(z.Hosts), all+hosts
+			few, all = few+quantity.Rate(z.Hosts), all+hosts
 			z.In, z.Out = z.In*kept, z.Out*kept
 		}
 	}
@@ -100,13 +101,13 @@ func narrowForNAT(small, whole *netsim.Scenario) {
 			z.Out *= few / all
 			slowDown(&z.SeedHost, &z.SeedLimits, few/all)
 			// Zones that have lost hosts have lost a part of their uplinks already.
-			slowDown(&z.Host, &z.Limits, min(few/all*netsim.Rate(whole.Zones[i].Hosts)/netsim.Rate(max(z.Hosts, 1)), 1))
+			slowDown(&z.Host, &z.Limits, min(few/all*quantity.Rate(whole.Zones[i].Hosts)/quantity.Rate(max(z.Hosts, 1)), 1))
 		}
 	}
 }
 
 // slowDown scales the rate at which a node sends.
-func slowDown(link *netsim.Link, limits *netsim.Limits, by netsim.Rate) {
+func slowDown(link *spec.Link, limits *spec.Limits, by quantity.Rate) {
 	if by > 0 {
 		link.Up, limits.Upload = link.Up*by, limits.Upload*by
 	}
@@ -114,7 +115,7 @@ func slowDown(link *netsim.Link, limits *netsim.Limits, by netsim.Rate) {
 
 // enlarge returns the bytes between zones in the whole fleet, given those of a shrunk one. It adds
 // the bytes for the hosts that were left out.
-func enlarge(between [][]int64, small, whole *netsim.Scenario, mesh bool) [][]int64 {
+func enlarge(between [][]int64, small, whole *spec.Scenario, mesh bool) [][]int64 {
 	out := newTraffic(len(small.Zones)).Between
 	for from := range between {
 		copy(out[from], between[from])
@@ -165,15 +166,15 @@ func addCopies(between [][]int64, zone int, bytes, firstCopy int64) {
 // narrow slows down the shared links of a shrunk scenario, in proportion to the hosts that it has
 // lost. Without meshd each host moves its own bytes over these links, so the times are then those
 // of the whole fleet.
-func narrow(small, whole *netsim.Scenario) {
-	kept := func(zone string) netsim.Rate {
+func narrow(small, whole *spec.Scenario) {
+	kept := func(zone string) quantity.Rate {
 		var few, all int
 		for i, z := range whole.Zones {
 			if zone == "" || z.Name == zone {
 				few, all = few+small.Zones[i].Hosts, all+z.Hosts
 			}
 		}
-		return netsim.Rate(max(few, 1)) / netsim.Rate(max(all, 1))
+		return quantity.Rate(max(few, 1)) / quantity.Rate(max(all, 1))
 	}
 	small.Origin.Egress *= kept("")
 	for i := range small.Zones {

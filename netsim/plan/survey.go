@@ -64,18 +64,13 @@ type host struct {
 	Silent      string // why it did not answer
 	Month       total
 	Traffic     traffic
-	Image       struct {
-		Blobs int
-		Which []bool
-	}
+	Image       struct{ Which []bool }
 
 	role role
 }
 
-// has reports whether the host has layer i of an image.
-func (h *host) has(i int, of *image) bool {
-	return h.Image.Blobs >= len(of.Layers) || i < len(h.Image.Which) && h.Image.Which[i]
-}
+// has reports whether the host has layer i of the image. A silent host has none.
+func (h *host) has(i int) bool { return i < len(h.Image.Which) && h.Image.Which[i] }
 
 // Survey asks a node about its mesh, and returns a scenario file for a rollout there.
 func Survey(ctx context.Context, get Get, q Question) ([]byte, error) {

@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/quantity"
 )
 
 // row is a row of a plan's table. It is a heading if it has no cells.
@@ -80,7 +80,7 @@ func size(n int64) string {
 	if n == 0 {
 		return "0"
 	}
-	return netsim.Bytes(n).String()
+	return quantity.Bytes(n).String()
 }
 
 func seconds(s float64) string {

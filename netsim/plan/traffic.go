@@ -21,8 +21,7 @@ type limits struct{ Download, Upload, Origin float64 }
 type step struct {
 	At, Out int64
 	flow
-	// Steady is the part of the step in which the host waited for bytes without a break. Older
-	// nodes do not report it.
+	// Steady is the part of the step in which the host waited for bytes without a break.
 	Steady struct {
 		Millis int64 `json:"ms"`
 		flow

@@ -1,9 +1,9 @@
 // Package report has the result of a run and writes it: as JSON, as a table, as pictures, and
 // against goals.
 //
-// A run fills a Result with SetOutcomes, SetBound and SetCopies. Result.JSON writes it in full;
-// WriteTable writes several results below each other; WriteGoals compares them with Goals; Plot
-// draws them.
+// A run fills a Result with SetOutcomes, SetBound and SetCopies. Two runs of the same scenario and
+// seed give the same JSON. WriteTable writes several results below each other; WriteGoals compares
+// them with Goals; Plot draws them.
 //
 //	plot.go         decides which pictures a run gets
 //	completion.go   draws how many hosts are done over time

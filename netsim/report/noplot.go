@@ -5,9 +5,6 @@ package report
 import "errors"
 
 // Plot fails: a lean build (make demo) leaves out the libraries that draw.
-func (r *Result) Plot(dir string) error { return Plot(dir, r) }
-
-// Plot fails: a lean build (make demo) leaves out the libraries that draw.
 func Plot(string, ...*Result) error { return errLean }
 
 // PlotRuns fails: a lean build (make demo) leaves out the libraries that draw.

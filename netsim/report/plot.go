@@ -8,15 +8,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 )
 
-// Plot draws the result into a directory: completion, sources and links, each as SVG and PNG. It
-// creates the directory if necessary.
-func (r *Result) Plot(dir string) error { return Plot(dir, r) }
-
 // Plot draws results into a directory: the completion curves of all in one picture, and for each
-// result the bytes by source and the load of the shared links over time.
+// result the bytes by source and the load of the shared links over time. Each picture is written
+// as SVG and PNG. Plot creates the directory if necessary.
 func Plot(dir string, results ...*Result) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("plot: %w", err)
@@ -25,13 +21,13 @@ func Plot(dir string, results ...*Result) error {
 	for i, r := range results {
 		names[i] = r.systemInWords()
 	}
-	errs := []error{completionPicture(results[0].caption().text(), names, results).save(filepath.Join(dir, "completion"))}
+	errs := []error{completionPicture(results[0].Caption.text(), names, results).save(filepath.Join(dir, "completion"))}
 	for _, r := range results {
 		suffix := ""
 		if len(results) > 1 {
 			suffix = "-" + r.System
 		}
-		about := r.caption().With(r.systemInWords()).text()
+		about := r.Caption.With(r.systemInWords()).text()
 		errs = append(errs,
 			sourcesPicture(about, r).save(filepath.Join(dir, "sources"+suffix)),
 			linksPicture(about, r).save(filepath.Join(dir, "links"+suffix)),
@@ -46,25 +42,16 @@ func PlotRuns(dir string, results ...*Result) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("plot: %w", err)
 	}
-	about := results[0].caption().Scenario
+	about := results[0].Caption.Scenario
 	names := make([]string, len(results))
 	for i, r := range results {
-		c := r.caption()
+		c := r.Caption
 		names[i] = c.text()
 		if c.Scenario == about && c.Variant != "" {
 			names[i] = c.Variant
 		}
 	}
 	return completionPicture(about, names, results).save(filepath.Join(dir, "completion"))
-}
-
-// caption returns the name of the run, also for a result that another program has made.
-func (r *Result) caption() Caption {
-	if r.Caption.Scenario != "" {
-		return r.Caption
-	}
-	scenario, variant, _ := strings.Cut(r.Scenario, " ")
-	return Caption{scenario, variant}
 }
 
 func (c Caption) text() string {

@@ -24,7 +24,7 @@ func TestPlotUnusualRuns(t *testing.T) {
 		{BoundS: 1, Failed: 3},
 		{},
 	} {
-		if err := r.Plot(t.TempDir()); err != nil {
+		if err := Plot(t.TempDir(), r); err != nil {
 			t.Errorf("%+v: %v", r, err)
 		}
 	}
@@ -42,7 +42,7 @@ var thinAndFast = &Result{
 
 func TestPicturesHaveWordsInSansSerifType(t *testing.T) {
 	dir := t.TempDir()
-	if err := thinAndFast.Plot(dir); err != nil {
+	if err := Plot(dir, thinAndFast); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"completion": "with meshd", "sources": "From other zones", "links": "Link out of the registry"} {

@@ -79,7 +79,7 @@ type Result struct {
 	// seed.
 	WallS float64 `json:"-"`
 
-	// Caption names the run in pictures. If it is empty, they show Scenario.
+	// Caption names the run in pictures.
 	Caption Caption `json:"-"`
 
 	Hosts  []HostTime           `json:"-"` // see WriteHosts

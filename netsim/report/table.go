@@ -2,7 +2,6 @@ package report
 
 import (
 	"encoding/csv"
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -13,17 +12,6 @@ import (
 
 	"github.com/meshd-project/meshd/internal/safetext"
 )
-
-// JSON writes the result as one object. Two runs of the same scenario and seed give the same
-// bytes.
-func (r *Result) JSON(w io.Writer) error {
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	if err := enc.Encode(r); err != nil {
-		return fmt.Errorf("write result: %w", err)
-	}
-	return nil
-}
 
 // WriteTable writes results as a table with one line each, followed by the reasons why hosts gave
 // up and why runs stopped early.
@@ -161,6 +149,3 @@ func (r *Result) writeVerdict(w io.Writer, name string) error {
 	_, err := safetext.Fprintf(w, "%s: %v\n", name, r.Verdict)
 	return err
 }
-
-// WriteTable writes the result as a table with one line.
-func (r *Result) WriteTable(w io.Writer) error { return WriteTable(w, r) }

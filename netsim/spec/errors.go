@@ -2,7 +2,10 @@ package spec
 
 import (
 	"fmt"
+	"io"
 	"strings"
+
+	"github.com/meshd-project/meshd/internal/safetext"
 )
 
 // Error says what is wrong with a scenario, and where.
@@ -44,3 +47,17 @@ func (s *Scenario) Given(field string) bool {
 
 // Warnings returns an *Error for each valid value that may not mean what its author wanted.
 func (s *Scenario) Warnings() []error { return s.warnings }
+
+// WriteWarnings writes a line for each warning of some runs. It names a value once, however many runs
+// of a file have it.
+func WriteWarnings(w io.Writer, runs ...*Scenario) {
+	written := map[string]bool{}
+	for _, s := range runs {
+		for _, warning := range s.Warnings() {
+			if text := warning.Error(); !written[text] {
+				written[text] = true
+				safetext.Fprintf(w, "warning: %s\n", text)
+			}
+		}
+	}
+}

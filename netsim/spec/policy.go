@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -29,13 +28,6 @@ func (s *Scenario) SwarmConfig() (swarm.Config, error) {
 	return cfg, nil
 }
 
-// formerNames maps old names of fields of swarm.Config to the present ones, for scenario files
-// that use the old names.
-var formerNames = map[string]string{
-	"waiting": "queued_requests", "glimpse": "seed_head_start", "unsized": "unsized_patience",
-	"hurry_floor": "reader_hedge_floor", "drip_time": "slow_time",
-}
-
 // constants are the fields of swarm.Config in released versions that are constants today. Scenario
 // files that set them still load, but the value has no effect.
 var constants = strings.Fields(`
@@ -56,7 +48,7 @@ func overrideField(cfg *swarm.Config, name, value string) error {
 			names[i] = "-"
 		}
 	}
-	i := slices.Index(names, cmp.Or(formerNames[name], name))
+	i := slices.Index(names, name)
 	if i < 0 || name == "-" {
 		return fmt.Errorf("unknown field; known are %s", knownFields(names))
 	}

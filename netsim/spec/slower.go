@@ -5,7 +5,9 @@ import (
 )
 
 // Slower returns the same experiment on a network whose rates are all divided by factor, with all
-// events later by the same factor. Round trips and sizes stay.
+// events later by the same factor. Round trips and sizes stay. Results as multiples of the bound
+// hardly change, while a machine that runs the scenario with real processes has less to do in each
+// second.
 func (s *Scenario) Slower(factor float64) *Scenario {
 	one := *s
 	slow := func(rates ...*quantity.Rate) {

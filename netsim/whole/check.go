@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"github.com/meshd-project/meshd/dht/gossip"
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/quantity"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // Limits of a scenario. They catch files that were written for the simulator, and would fill the memory.
@@ -23,27 +24,27 @@ type refusal struct {
 
 // Check returns an error if whole nodes cannot run a scenario. The error names the first such
 // field, with its line.
-func Check(s *netsim.Scenario) error {
+func Check(s *spec.Scenario) error {
 	for _, r := range slices.Concat(sizeRefusals(s), nodeRefusals(s), networkRefusals(s), pullRefusals(s)) {
 		if r.applies {
-			return s.Refuse(r.field, "not supported with whole nodes: %s", r.why)
+			return s.FieldError(r.field, "not supported with whole nodes: %s", r.why)
 		}
 	}
 	return nil
 }
 
-func sizeRefusals(s *netsim.Scenario) []refusal {
+func sizeRefusals(s *spec.Scenario) []refusal {
 	var bytes int64
 	for _, size := range layerSizes(s) {
 		bytes += size * int64(s.Nodes())
 	}
 	return []refusal{
 		{s.Nodes() > maxNodes, "zones", fmt.Sprintf("%d nodes, at most %d fit a process", s.Nodes(), maxNodes)},
-		{bytes > maxBytes, "layers", fmt.Sprintf("all nodes together would hold more than %v", netsim.Bytes(maxBytes))},
+		{bytes > maxBytes, "layers", fmt.Sprintf("all nodes together would hold more than %v", quantity.Bytes(maxBytes))},
 	}
 }
 
-func nodeRefusals(s *netsim.Scenario) []refusal {
+func nodeRefusals(s *spec.Scenario) []refusal {
 	const constants = "the daemon has its own constants, and only mesh.lowered changes them"
 	const noTime = "work takes no time on the virtual clock"
 	list := []refusal{
@@ -61,8 +62,8 @@ func nodeRefusals(s *netsim.Scenario) []refusal {
 		at := fmt.Sprintf("zones[%d].", i)
 		list = append(list,
 			refusal{!gossip.ValidZone(z.Name), at + "name", "a node takes only lower-case letters, digits, '.', '-' and '_'"},
-			refusal{z.Limits != netsim.Limits{}, at + "limits", "the nodes run without rate limits"},
-			refusal{z.SeedLimits != netsim.Limits{}, at + "seed_limits", "the nodes run without rate limits"},
+			refusal{z.Limits != spec.Limits{}, at + "limits", "the nodes run without rate limits"},
+			refusal{z.SeedLimits != spec.Limits{}, at + "seed_limits", "the nodes run without rate limits"},
 		)
 	}
 	for i, f := range s.Faults {
@@ -75,7 +76,7 @@ func nodeRefusals(s *netsim.Scenario) []refusal {
 	return list
 }
 
-func networkRefusals(s *netsim.Scenario) []refusal {
+func networkRefusals(s *spec.Scenario) []refusal {
 	const noRate = "a link must carry something, or no mesh forms"
 	list := []refusal{
 		{s.Given("network"), "network", "the network in memory has fixed windows, and neither jitter, loss nor headers"},
@@ -98,7 +99,7 @@ func networkRefusals(s *netsim.Scenario) []refusal {
 	return list
 }
 
-func pullRefusals(s *netsim.Scenario) []refusal {
+func pullRefusals(s *spec.Scenario) []refusal {
 	const emptyDisks = "disks are empty at the start; let some hosts arrive earlier instead"
 	list := []refusal{
 		{len(s.Rollouts) > 0, "rollouts", emptyDisks},

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 func TestCheckNamesLineAndField(t *testing.T) {
@@ -29,8 +29,8 @@ func TestCheckNamesLineAndField(t *testing.T) {
 		t.Run(field, func(t *testing.T) {
 			err := Check(parse(t, text))
 			line := 4 + strings.Count(text, "\n")
-			var bad *netsim.Error
-			if !errors.As(err, &bad) || *bad != (netsim.Error{File: "x.yaml", Line: line, Field: field, Problem: bad.Problem}) {
+			var bad *spec.Error
+			if !errors.As(err, &bad) || *bad != (spec.Error{File: "x.yaml", Line: line, Field: field, Problem: bad.Problem}) {
 				t.Errorf("error = %v, want one about line %d", err, line)
 			}
 		})

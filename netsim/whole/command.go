@@ -14,7 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/gologshim"
 
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
 	"github.com/meshd-project/meshd/netsim/spec"
 )
 
@@ -44,7 +44,7 @@ func Command(t *testing.T, args []string, out, progress io.Writer) error {
 	if err != nil {
 		return err
 	}
-	netsim.WriteWarnings(progress, scenarios...)
+	spec.WriteWarnings(progress, scenarios...)
 	if err := SetLog(c.Log, c.Level); err != nil {
 		return err
 	}
@@ -62,8 +62,8 @@ func Command(t *testing.T, args []string, out, progress io.Writer) error {
 }
 
 // scenarios returns all runs, or an error if one of them cannot be run.
-func (c *command) scenarios() ([]*netsim.Scenario, error) {
-	var all []*netsim.Scenario
+func (c *command) scenarios() ([]*spec.Scenario, error) {
+	var all []*spec.Scenario
 	for _, name := range c.Names {
 		runs, err := Find(name)
 		if err != nil {
@@ -86,7 +86,7 @@ func (c *command) scenarios() ([]*netsim.Scenario, error) {
 }
 
 // playWithProgress runs a scenario, and writes its phases with the real time that has passed.
-func playWithProgress(t *testing.T, s *netsim.Scenario, w io.Writer) (*Result, error) {
+func playWithProgress(t *testing.T, s *spec.Scenario, w io.Writer) (*Result, error) {
 	phases, written, began := make(chan string), make(chan struct{}), time.Now()
 	go func() { // outside the bubble, where the clock is real
 		defer close(written)
@@ -94,7 +94,7 @@ func playWithProgress(t *testing.T, s *netsim.Scenario, w io.Writer) (*Result, e
 			safetext.Fprintf(w, "%s, %.0f s: %s\n", s.Name, time.Since(began).Seconds(), phase)
 		}
 	}()
-	result, err := Play(t, s, Options{Progress: func(phase string) { phases <- phase }})
+	result, err := Run(t, s, Options{Progress: func(phase string) { phases <- phase }})
 	close(phases)
 	<-written
 	return result, err
@@ -123,7 +123,7 @@ func (c *command) write(out io.Writer, runs []*comparison) error {
 }
 
 func writeCSV(name string, runs []*comparison) error {
-	var results []*netsim.Result
+	var results []*report.Result
 	for _, run := range runs {
 		results = append(results, &run.whole.Result)
 	}
@@ -131,7 +131,7 @@ func writeCSV(name string, runs []*comparison) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(netsim.WriteHosts(f, results...), f.Close())
+	return errors.Join(report.WriteHosts(f, results...), f.Close())
 }
 
 // SetLog appends the log of all nodes of this process to a file, or drops it if file is "". Libraries

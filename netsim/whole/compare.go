@@ -13,24 +13,25 @@ import (
 	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // comparison is a run with whole nodes, and the same run with the policy alone.
 type comparison struct {
-	goals  netsim.Goals
+	goals  report.Goals
 	whole  *Result
-	policy *netsim.Result // nil if the simulator refuses the scenario
+	policy *report.Result // nil if the simulator refuses the scenario
 	// policyErr says why the simulator refused the scenario or stopped early.
 	policyErr error
 }
 
 // simulate runs a scenario with the policy alone. Its clients pull the same blobs as those of whole
 // nodes: a manifest, a config and the layers.
-func simulate(ctx context.Context, s *netsim.Scenario) (*netsim.Result, error) {
+func simulate(ctx context.Context, s *spec.Scenario) (*report.Result, error) {
 	same := *s
 	same.Pull.Manifest = true
-	same.Layers = append([]netsim.Layer{{Size: configSize, Count: 1}}, s.Layers...)
-	return same.Run(ctx, netsim.Options{})
+	same.Layers = append([]spec.Layer{{Size: configSize, Count: 1}}, s.Layers...)
+	return netsim.Run(ctx, &same, netsim.Options{})
 }
 
 // missed returns the goals that the whole nodes have missed.
@@ -55,7 +56,7 @@ func writeTable(w io.Writer, runs []*comparison) error {
 	return err
 }
 
-func writeRow(t *tabwriter.Writer, r *netsim.Result, runBy, connections string) {
+func writeRow(t *tabwriter.Writer, r *report.Result, runBy, connections string) {
 	safetext.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%.3f\t%.3f\t%.2f\t%.2f\t%d\t%d\t%s\t%.0f\t\n", r.Scenario, runBy, r.Nodes,
 		r.Completed+r.OthersCompleted, r.Failed, r.OriginCopies, r.ZoneCopiesMax, r.MedianS, r.LastS,
 		r.Partners, r.MostPartners, connections, r.WallS)
@@ -76,8 +77,8 @@ func (c *comparison) writeNotes(notes *strings.Builder) {
 
 // plot draws the completion curves of the runs of each scenario into a folder of dir that has its name.
 func plot(dir string, runs []*comparison) error {
-	curves := make(map[string][]*netsim.Result)
-	add := func(r netsim.Result, runBy string) {
+	curves := make(map[string][]*report.Result)
+	add := func(r report.Result, runBy string) {
 		name, _, _ := strings.Cut(r.Scenario, " ")
 		r.Scenario += " " + runBy
 		r.Caption = r.Caption.With(runBy)
@@ -90,7 +91,7 @@ func plot(dir string, runs []*comparison) error {
 		}
 	}
 	for name, results := range curves {
-		if err := netsim.PlotRuns(filepath.Join(dir, name), results...); err != nil {
+		if err := report.PlotRuns(filepath.Join(dir, name), results...); err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,7 @@
 //
 //  1. Find reads a scenario (scenarios.go), and Check refuses the fields that whole nodes cannot run
 //     (check.go). The scenario's Script says who pulls when, and whom the faults hit.
-//  2. Play (play.go) makes the network (wiring.go), the images (image.go), a registry (registry.go) and a
+//  2. Run (run.go) makes the network (wiring.go), the images (image.go), a registry (registry.go) and a
 //     name server (nameserver.go). Each node gets a data directory and its settings (install.go), and a
 //     machine that starts, stops and kills it (machine.go).
 //  3. When all nodes are ready, the script begins. Clients pull by tag through their mirrors (client.go),

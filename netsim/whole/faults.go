@@ -6,23 +6,23 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
 // strike makes a fault happen now, and returns when it is over or ctx ends.
-func (r *run) strike(ctx context.Context, k netsim.Strike) error {
+func (r *run) strike(ctx context.Context, k vnet.Strike) error {
 	switch k.Harm {
-	case netsim.HarmKill:
+	case vnet.HarmKill:
 		return r.kill(ctx, k)
-	case netsim.HarmRestart:
+	case vnet.HarmRestart:
 		return r.machines[k.Node].restart(ctx, k.For)
-	case netsim.HarmSlow:
+	case vnet.HarmSlow:
 		undoAfter(ctx, k.For, r.wiring.nodes[k.Node].links.scale(k.Factor))
-	case netsim.HarmPipe:
+	case vnet.HarmPipe:
 		undoAfter(ctx, k.For, r.wiring.pipes[k.Zone].scale(k.Factor))
-	case netsim.HarmCut:
+	case vnet.HarmCut:
 		undoAfter(ctx, k.For, r.wiring.pipes[k.Zone].block())
-	case netsim.HarmOrigin:
+	case vnet.HarmOrigin:
 		return r.stopRegistry(ctx, k)
 	}
 	return nil
@@ -36,7 +36,7 @@ func undoAfter(ctx context.Context, d time.Duration, undo func()) {
 }
 
 // stopRegistry makes the registry refuse connections, or drop all packets if the fault is silent.
-func (r *run) stopRegistry(ctx context.Context, k netsim.Strike) (err error) {
+func (r *run) stopRegistry(ctx context.Context, k vnet.Strike) (err error) {
 	if k.Silent {
 		undoAfter(ctx, k.For, r.wiring.registry.links.block())
 		return nil
@@ -48,7 +48,7 @@ func (r *run) stopRegistry(ctx context.Context, k netsim.Strike) (err error) {
 
 // kill kills the node of a strike. The script cannot know which hosts are elected as relays, so for
 // kill_relays it only chooses the zone.
-func (r *run) kill(ctx context.Context, k netsim.Strike) error {
+func (r *run) kill(ctx context.Context, k vnet.Strike) error {
 	victim := r.machines[k.Node]
 	if r.scenario.Faults[k.Fault].KillRelays > 0 {
 		zone := victim.Zone

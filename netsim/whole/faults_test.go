@@ -3,13 +3,13 @@ package whole
 import (
 	"testing"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // parse returns a scenario with a layer of 1 MB and links of 10 MB/s. text begins in line 4.
-func parse(t *testing.T, text string) *netsim.Scenario {
+func parse(t *testing.T, text string) *spec.Scenario {
 	t.Helper()
-	s, err := netsim.Parse("x.yaml", []byte("name: x\nlayers: [{size: 1MB}]\nhost: {up: 10MB/s, down: 10MB/s}\n"+text))
+	s, err := spec.Parse("x.yaml", []byte("name: x\nlayers: [{size: 1MB}]\nhost: {up: 10MB/s, down: 10MB/s}\n"+text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestFaultsTakeEffect(t *testing.T) {
 		{"cut", "faults: [{cut: b, for: 2s}]", func(r *Result) bool { return r.Completed == 2 && r.EndS > 2 }},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			if r := mustPlay(t, parse(t, pair+row.text)); !row.holds(r) {
+			if r := mustRun(t, parse(t, pair+row.text)); !row.holds(r) {
 				t.Errorf("result: %+v", r)
 			}
 		})

@@ -10,7 +10,7 @@ import (
 	"github.com/opencontainers/image-spec/specs-go"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // configSize is the size of an image's config, in bytes.
@@ -36,7 +36,7 @@ type image struct {
 }
 
 // layerSizes returns the size of each layer of a scenario's image.
-func layerSizes(s *netsim.Scenario) (sizes []int64) {
+func layerSizes(s *spec.Scenario) (sizes []int64) {
 	for _, l := range s.Layers {
 		for range l.Count {
 			sizes = append(sizes, int64(l.Size))

@@ -13,11 +13,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/mirror/origin"
 	"github.com/meshd-project/meshd/netsim/spec"
-	"github.com/meshd-project/meshd/node"
-	"github.com/meshd-project/meshd/node/p2p"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/netsim/vnet"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 // controlPort is where the nodes listen for control connections.
@@ -51,8 +51,8 @@ func meshKeyFile(dir string) string { return filepath.Join(dir, "mesh.key") }
 
 // configOf returns the settings of a node. It finds and trusts its peers as with the Helm chart, and reads
 // nothing about this machine's container runtimes.
-func (r *run) configOf(n netsim.Node, dir string) node.Config {
-	c := node.Default()
+func (r *run) configOf(n vnet.Node, dir string) config.Config {
+	c := config.Default()
 	c.DataDir = filepath.Join(dir, n.Name)
 	c.Zone = r.scenario.Zones[n.Zone].Name
 	c.Seed = n.Seed
@@ -84,7 +84,7 @@ func writeIdentity(dataDir, text string) (peer.ID, error) {
 	if err := os.Mkdir(dataDir, 0o700); err != nil {
 		return "", err
 	}
-	if err := os.WriteFile(filepath.Join(dataDir, node.IdentityFile), data, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dataDir, config.IdentityFile), data, 0o600); err != nil {
 		return "", err
 	}
 	return peer.IDFromPrivateKey(key)

@@ -12,8 +12,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/vnet"
 	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 const (
@@ -23,9 +25,9 @@ const (
 
 // machine is a host or a seed, with its node and its client.
 type machine struct {
-	netsim.Node
+	vnet.Node
 	id      peer.ID
-	config  node.Config
+	config  config.Config
 	station *station
 	names   *nameServer
 	client  *http.Client
@@ -175,7 +177,7 @@ func (m *machine) received() traffic {
 	return m.traffic
 }
 
-func (m *machine) status(ctx context.Context) (status node.Status, err error) {
+func (m *machine) status(ctx context.Context) (status api.Status, err error) {
 	err = m.askAdmin(ctx, "/v1/status", &status)
 	return status, err
 }

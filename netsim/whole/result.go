@@ -1,17 +1,16 @@
 package whole
 
 import (
-	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/report"
 )
 
 // System is the name of whole nodes in a result.
 const System = "whole"
 
-// Result is the outcome of a run. Of netsim.Result it has the times, the copies, the duplicates and the
-// partners, but nothing about messages and links.
+// Result is the outcome of a run. Of report.Result it has the times, the copies, the duplicates and
+// the partners, but nothing about messages and links.
 type Result struct {
-	netsim.Result
+	report.Result
 	// MostConnections is the most control connections that an ordinary host had at a time.
 	MostConnections int
 	// ManifestGets and ManifestHeads are the requests for manifests that the registry has served.
@@ -27,7 +26,7 @@ type pullOutcome struct {
 // resultOf returns the figures that are known at the end of the script.
 func (r *run) resultOf(pulls []pullOutcome) *Result {
 	s := r.scenario
-	result := &Result{Result: netsim.Result{Scenario: s.Name, System: System, Seed: s.Seed, Nodes: s.Nodes(), Zones: len(s.Zones)}}
+	result := &Result{Result: report.Result{Scenario: s.Name, System: System, Seed: s.Seed, Nodes: s.Nodes(), Zones: len(s.Zones)}}
 	result.Caption = s.Caption()
 	result.Bytes = r.bytesOfOneCopy(pulls)
 	var outcomes []report.Outcome

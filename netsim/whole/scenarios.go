@@ -14,15 +14,15 @@ import (
 var ready embed.FS
 
 // Find is like netsim.Find, but also takes the name of a scenario for whole nodes.
-func Find(name string) ([]*netsim.Scenario, error) {
+func Find(name string) ([]*spec.Scenario, error) {
 	text, err := ready.ReadFile("scenarios/" + name + ".yaml")
 	if err != nil {
 		return netsim.Find(name)
 	}
 	runs, err := spec.ExpandText(name+".yaml", text)
-	var all []*netsim.Scenario
+	var all []*spec.Scenario
 	for _, s := range runs {
-		all = append(all, (*netsim.Scenario)(s))
+		all = append(all, (*spec.Scenario)(s))
 	}
 	return all, err
 }

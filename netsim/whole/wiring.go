@@ -3,7 +3,9 @@ package whole
 import (
 	"net/netip"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/quantity"
+	"github.com/meshd-project/meshd/netsim/spec"
+	"github.com/meshd-project/meshd/netsim/vnet"
 	"github.com/meshd-project/meshd/netsim/whole/memnet"
 )
 
@@ -37,7 +39,7 @@ type station struct {
 
 // wiring is the network of a scenario. It does not change after newWiring.
 type wiring struct {
-	script   *netsim.Script
+	script   *vnet.Script
 	network  *memnet.Network
 	pipes    []duplex   // by zone
 	nodes    []*station // as in the script
@@ -45,7 +47,7 @@ type wiring struct {
 	byIP     map[netip.Addr]*station
 }
 
-func newWiring(s *netsim.Scenario, script *netsim.Script) *wiring {
+func newWiring(s *spec.Scenario, script *vnet.Script) *wiring {
 	w := &wiring{script: script, byIP: make(map[netip.Addr]*station)}
 	w.network = memnet.New(w.route)
 	for _, z := range s.Zones {
@@ -58,11 +60,11 @@ func newWiring(s *netsim.Scenario, script *netsim.Script) *wiring {
 	return w
 }
 
-func (w *wiring) newDuplex(out, in netsim.Rate) duplex {
+func (w *wiring) newDuplex(out, in quantity.Rate) duplex {
 	return duplex{w.network.NewLink(float64(out)), w.network.NewLink(float64(in))}
 }
 
-func (w *wiring) addStation(zone int, up, down netsim.Rate) *station {
+func (w *wiring) addStation(zone int, up, down quantity.Rate) *station {
 	const perSubnet = 250
 	n := len(w.byIP)
 	ip := netip.AddrFrom4([4]byte{10, 200, byte(n / perSubnet), byte(1 + n%perSubnet)})

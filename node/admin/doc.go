@@ -1,5 +1,5 @@
 // Package admin is the framework for the node's HTTP API for operators and probes: authorization,
-// request bodies and errors. The routes come from its callers; see node/api.
+// request bodies and errors. The routes come from its callers; see node/admin/api.
 //
 // # The path of a request
 //

@@ -1,6 +1,6 @@
 package config
 
-import "github.com/meshd-project/meshd/seed/file"
+import "github.com/meshd-project/meshd/mirror/origin/file"
 
 // Values of Seeds.Private.
 const (

@@ -14,9 +14,9 @@ const (
 	leastRate = units.Rate(1 << 10)
 )
 
-// Doubts returns a warning for each setting that is valid but probably not what the operator
+// Warnings returns a warning for each setting that is valid but probably not what the operator
 // meant, such as a cache of 50 bytes.
-func (c *Config) Doubts() []string {
+func (c *Config) Warnings() []string {
 	var out []string
 	amounts(reflect.ValueOf(*c), func(flag string, amount reflect.Value) {
 		switch n := amount.Interface().(type) {
@@ -25,7 +25,7 @@ func (c *Config) Doubts() []string {
 				out = append(out, fmt.Sprintf("--%s is %d bytes: give the unit if more is meant, as in 50GiB", flag, n))
 			}
 		case units.Rate:
-			if warning := DoubtRate("--"+flag, n); warning != "" {
+			if warning := RateWarning("--"+flag, n); warning != "" {
 				out = append(out, warning)
 			}
 		}
@@ -51,9 +51,9 @@ func amounts(in reflect.Value, visit func(flag string, amount reflect.Value)) {
 	}
 }
 
-// DoubtRate returns a warning if a rate limit is so low that its unit is probably missing, and ""
+// RateWarning returns a warning if a rate limit is so low that its unit is probably missing, and ""
 // otherwise. name is what the warning calls the limit.
-func DoubtRate(name string, r units.Rate) string {
+func RateWarning(name string, r units.Rate) string {
 	if r <= 0 || r >= leastRate {
 		return ""
 	}

@@ -56,7 +56,7 @@ func (p planner) addRecord(rec names.Record) {
 	if !rec.Name.Valid() {
 		return
 	}
-	versions := []names.Meaning{rec.Meaning}
+	versions := []names.Resolution{rec.Resolution}
 	if rec.Old != nil {
 		versions = append(versions, rec.Old.Earlier...)
 	}

@@ -11,8 +11,9 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/meshd-project/meshd/internal/textfile"
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/meshd-project/meshd/internal/textfile"
 )
 
 // minSecret is the minimum length of a token or password in bytes.
@@ -129,9 +130,6 @@ func (a *Auth) accept(header, value string) error {
 	a.accepted = append(a.accepted, credential{http.CanonicalHeaderKey(header), sha256.Sum256([]byte(value))})
 	return nil
 }
-
-// Open reports whether requests need no credentials.
-func (a Auth) Open() bool { return a.open }
 
 // allows reports whether a request with header h may pass. It compares in constant time.
 func (a Auth) allows(h http.Header) bool {

@@ -17,15 +17,15 @@ func FuzzParseAuth(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		a, err := ParseAuth([]byte(s))
 		if err != nil {
-			if a.Open() || len(a.accepted) > 0 {
+			if a.open || len(a.accepted) > 0 {
 				t.Fatalf("%q is refused, but accepts requests", s)
 			}
 			return
 		}
-		if open := a.allows(http.Header{}); open != a.Open() {
+		if open := a.allows(http.Header{}); open != a.open {
 			t.Fatalf("%q accepts a request without credentials", s)
 		}
-		if !a.Open() && !strings.Contains(s, "basic") && !strings.Contains(s, "bearer") && !strings.Contains(s, "header") &&
+		if !a.open && !strings.Contains(s, "basic") && !strings.Contains(s, "bearer") && !strings.Contains(s, "header") &&
 			!strings.Contains(s, "url") && !strings.Contains(s, "hmac") {
 			t.Fatalf("%q has no credentials, but is accepted", s)
 		}

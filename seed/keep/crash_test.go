@@ -9,7 +9,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/internal/crashes"
+	"github.com/meshd-project/meshd/seed/internal/crashes"
 )
 
 // restart stops a node in the middle of its work and starts it again. After a crash, its files are

@@ -35,7 +35,7 @@
 // checks that have failed (problems.go).
 //
 // A node that has crashed three times in a row while it worked on a wish gives the wish up
-// (package internal/crashes). It tries again when the wish is made again or, if the wish is from
+// (package seed/internal/crashes). It tries again when the wish is made again or, if the wish is from
 // the configuration, after a clean restart.
 //
 // # Protocols between nodes

@@ -59,9 +59,6 @@ func compile(pattern string) (*regexp.Regexp, error) {
 	return regexp.Compile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*") + "$")
 }
 
-// Fits does the same as Matches. Programs that import package node call it by this name.
-func (r Rule) Fits(i preheat.Image) bool { return r.Matches(i) }
-
 // Matches reports whether the rule applies to an image.
 func (r Rule) Matches(i preheat.Image) bool {
 	name := i.Repository + ":" + i.Tag

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/meshd-project/meshd/internal/crashes"
+	"github.com/meshd-project/meshd/seed/internal/crashes"
 )
 
 // kill stops a node, and leaves its files as they were while it ran.

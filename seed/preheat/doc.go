@@ -38,7 +38,7 @@
 // A job goes from queued to running to succeeded, failed or cancelled. If its owner stops before
 // that, the job continues with the next run of the owner. Blobs that the nodes already have are
 // not fetched again. If the owner crashes three times in a row while a job runs, the job fails
-// (package internal/crashes).
+// (package seed/internal/crashes).
 //
 // # Protocol between nodes: /meshd/preheat/V
 //
@@ -47,8 +47,7 @@
 // is an order to fetch blobs: registry, repository, digests, sizes, the manifests if the image is
 // public, and its tag and digest. The answers are reports on single blobs, at most four times a
 // second, an empty object at least every 5 s, and at the end "done". "job" gets or cancels a job
-// by its ID. The answer is the job. Unknown fields are ignored, so that fields can be added. A
-// change of meaning needs a new protocol ID.
+// by its ID. The answer is the job.
 //
 // # Trust
 //

@@ -22,8 +22,8 @@ import (
 	"github.com/meshd-project/meshd/dht/hosttest"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/seed/origin"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 // testOrigin is an Origin with the registries r.example and hangs.example, which the real registry

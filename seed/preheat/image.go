@@ -11,7 +11,7 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/platform"
+	"github.com/meshd-project/meshd/internal/oci/platform"
 )
 
 // checkRef checks the syntax, and that the registry has its canonical name, as in the configuration.

@@ -17,10 +17,10 @@ import (
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/meshd-project/meshd/internal/crashes"
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/share"
+	"github.com/meshd-project/meshd/seed/internal/crashes"
 )
 
 var log = logging.Logger("meshd/preheat")

@@ -12,7 +12,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/platform"
+	"github.com/meshd-project/meshd/internal/oci/platform"
 )
 
 // Limits for the contents of an image. Images that registries and clients accept stay far below

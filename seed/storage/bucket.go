@@ -31,7 +31,7 @@ const (
 	maxParallel = 5       // parts that are sent at a time, if they are small
 )
 
-// Bucket is a store.Keeper in an object store.
+// Bucket is a store.Backend in an object store.
 type Bucket struct {
 	name      string       // in the object store
 	remote    *blob.Bucket // nil if dir is set
@@ -102,7 +102,7 @@ func key(kind string, d digest.Digest) string {
 func blobKey(d digest.Digest) string { return key("blobs", d) }
 func metaKey(d digest.Digest) string { return key("blobs", d) + metaExt }
 
-// Open implements store.Keeper.
+// Open implements store.Backend.
 func (b *Bucket) Open(ctx context.Context, d digest.Digest) (store.Object, error) {
 	o, err := b.open(ctx, d)
 	if err != nil {
@@ -137,7 +137,7 @@ func (b *Bucket) open(ctx context.Context, d digest.Digest) (*object, error) {
 	return o, nil
 }
 
-// Keep implements store.Keeper. It returns ErrClaimed while another seed writes the blob.
+// Keep implements store.Backend. It returns ErrClaimed while another seed writes the blob.
 func (b *Bucket) Keep(ctx context.Context, d digest.Digest, o store.Outline, r io.ReaderAt) error {
 	if err := b.keep(ctx, d, o, r); err != nil {
 		return fmt.Errorf("bucket: keep %s: %w", d, err)
@@ -288,7 +288,7 @@ func (b *Bucket) unclaim(ctx context.Context, d digest.Digest) {
 	}
 }
 
-// Drop implements store.Keeper. It returns ErrClaimed while another seed writes the blob.
+// Drop implements store.Backend. It returns ErrClaimed while another seed writes the blob.
 // Otherwise it could delete the content just before that seed writes the outline.
 func (b *Bucket) Drop(ctx context.Context, d digest.Digest) error {
 	if err := b.claim(ctx, d); err != nil {

@@ -41,7 +41,7 @@ func outlineOf(data []byte) store.Outline {
 
 // wantBlobs checks that a bucket has the given blobs under their digests, and that it returns the
 // right errors for a blob that it does not have and for invalid names.
-func wantBlobs(t *testing.T, b store.Keeper, blobs ...[]byte) {
+func wantBlobs(t *testing.T, b store.Backend, blobs ...[]byte) {
 	for _, data := range blobs {
 		wantBlob(t, b, digest.FromBytes(data), data)
 	}
@@ -65,7 +65,7 @@ func wantBlobs(t *testing.T, b store.Keeper, blobs ...[]byte) {
 }
 
 // wantBlob checks that a bucket has a blob with this content.
-func wantBlob(t *testing.T, b store.Keeper, d digest.Digest, data []byte) {
+func wantBlob(t *testing.T, b store.Backend, d digest.Digest, data []byte) {
 	t.Helper()
 	o, err := b.Open(t.Context(), d)
 	if err != nil {
@@ -102,7 +102,7 @@ func wantBytes(t *testing.T, o store.Object, data []byte) {
 // it at once. What does not match its name is refused. After a Drop an open blob still returns its
 // bytes, or fails.
 func TestBucketContract(t *testing.T) {
-	for name, f := range map[string]func(*testing.T, store.Keeper){
+	for name, f := range map[string]func(*testing.T, store.Backend){
 		"Keep": keepOpens, "KeepRefuses": keepRefuses, "KeepFails": keepFails, "KeepAtOnce": keepAtOnce, "Names": keepNames, "Drop": dropForgets,
 	} {
 		t.Run(name+" in a directory", func(t *testing.T) { f(t, fileBucket(t, t.TempDir())) })
@@ -110,7 +110,7 @@ func TestBucketContract(t *testing.T) {
 	}
 }
 
-func keepOpens(t *testing.T, b store.Keeper) {
+func keepOpens(t *testing.T, b store.Backend) {
 	blobs := [][]byte{sample(1, 1), sample(2, smallPieces), sample(3, 3*smallPieces+100)}
 	for i, data := range slices.Concat(blobs, blobs) { // storing a blob twice is no error
 		if err := b.Keep(t.Context(), digest.FromBytes(data), outlineOf(data), bytes.NewReader(data)); err != nil {
@@ -132,7 +132,7 @@ func keepOpens(t *testing.T, b store.Keeper) {
 
 // keepRefuses checks that Keep refuses bytes that do not match the digest or the outline, and that
 // the right bytes can be stored afterwards.
-func keepRefuses(t *testing.T, b store.Keeper) {
+func keepRefuses(t *testing.T, b store.Backend) {
 	data, other := sample(1, 3*smallPieces), sample(2, 3*smallPieces)
 	d := digest.FromBytes(data)
 	late := slices.Concat(data[:2*smallPieces], other[2*smallPieces:])
@@ -188,7 +188,7 @@ func (f *failingReader) ReadAt(b []byte, off int64) (int, error) {
 
 // keepFails checks that Keep leaves nothing behind when its source fails or its context is
 // cancelled.
-func keepFails(t *testing.T, b store.Keeper) {
+func keepFails(t *testing.T, b store.Backend) {
 	data := sample(1, 5*smallPieces)
 	d := digest.FromBytes(data)
 	broken := errors.New("source failed")
@@ -205,7 +205,7 @@ func keepFails(t *testing.T, b store.Keeper) {
 
 // keepAtOnce checks that several calls of Keep for the same blob may run at once: each succeeds or
 // returns ErrInUse, and the blob is there afterwards.
-func keepAtOnce(t *testing.T, b store.Keeper) {
+func keepAtOnce(t *testing.T, b store.Backend) {
 	data := sample(1, 20*smallPieces)
 	d := digest.FromBytes(data)
 	var all sync.WaitGroup
@@ -223,7 +223,7 @@ func keepAtOnce(t *testing.T, b store.Keeper) {
 
 // keepNames checks that a blob stored under a private name (store.Scoped) is found under that name
 // only, and not under its plain digest.
-func keepNames(t *testing.T, b store.Keeper) {
+func keepNames(t *testing.T, b store.Backend) {
 	data := sample(1, 2*smallPieces)
 	private, err := store.Scoped("registry.example", digest.FromBytes(data))
 	if err != nil {
@@ -248,7 +248,7 @@ func keepNames(t *testing.T, b store.Keeper) {
 
 // dropForgets checks that a blob is gone after Drop, and that reading it through an Object opened
 // before either returns its bytes or fails.
-func dropForgets(t *testing.T, b store.Keeper) {
+func dropForgets(t *testing.T, b store.Backend) {
 	data := sample(1, 3*smallPieces)
 	d := digest.FromBytes(data)
 	if err := b.Keep(t.Context(), d, outlineOf(data), bytes.NewReader(data)); err != nil {

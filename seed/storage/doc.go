@@ -1,7 +1,7 @@
 // Package storage copies the blobs that a seed has completed to a bucket. Seeds read blobs that
 // are not on their disks from there, before they ask a registry.
 //
-// Bucket implements store.Keeper, the interface for remote storage of blobs, with an object store
+// Bucket implements store.Backend, the interface for remote storage of blobs, with an object store
 // (S3, GCS, Azure or a directory, by gocloud.dev/blob). It has this layout:
 //
 //	blobs/ALG/HEX         the content of a blob
@@ -11,7 +11,7 @@
 // ALG and HEX are those of a name (names.go). It depends on the registry, and on whether the blob is
 // public.
 //
-// Tier connects a bucket (any store.Keeper) with the store of a seed. It writes completed blobs to
+// Tier connects a bucket (any store.Backend) with the store of a seed. It writes completed blobs to
 // the bucket (writethrough.go), and reads from the bucket before it asks a registry
 // (readthrough.go). The local disk serves as the cache in front. Several seeds may share a bucket,
 // and a blob is written once.

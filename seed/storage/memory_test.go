@@ -12,7 +12,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 )
 
-// memory is a store.Keeper in memory. The zero value is empty and ready to use.
+// memory is a store.Backend in memory. The zero value is empty and ready to use.
 type memory struct {
 	mu    sync.Mutex
 	blobs map[digest.Digest]inMemory
@@ -27,7 +27,7 @@ type inMemory struct {
 func (o inMemory) Close() error                    { return nil }
 func (o inMemory) Outline() (store.Outline, error) { return o.outline, nil }
 
-// Open implements store.Keeper.
+// Open implements store.Backend.
 func (m *memory) Open(ctx context.Context, d digest.Digest) (store.Object, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (m *memory) Open(ctx context.Context, d digest.Digest) (store.Object, error
 	return o, nil
 }
 
-// Keep implements store.Keeper.
+// Keep implements store.Backend.
 func (m *memory) Keep(ctx context.Context, d digest.Digest, o store.Outline, r io.ReaderAt) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -70,7 +70,7 @@ func (m *memory) Kept(d digest.Digest) int {
 	return m.kept[d]
 }
 
-// Drop implements store.Keeper.
+// Drop implements store.Backend.
 func (m *memory) Drop(_ context.Context, d digest.Digest) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 var errLean = errors.New("this is a lean build of meshd, which has no buckets: make build")
 
 // Bucket is a bucket, which a lean build cannot open.
-type Bucket struct{ store.Keeper }
+type Bucket struct{ store.Backend }
 
 // Check returns errLean.
 func Check(string) error { return errLean }

@@ -26,7 +26,7 @@ import (
 // fails or is refused leaves nothing behind.
 func TestGoogleAndAzure(t *testing.T) {
 	for name, open := range map[string]func(*testing.T) *Bucket{"Google": googleBucket, "Azure": azureBucket} {
-		for test, f := range map[string]func(*testing.T, store.Keeper){"Keep": keepOpens, "KeepRefuses": keepRefuses, "KeepFails": keepFails, "KeepAtOnce": keepAtOnce, "Drop": dropForgets} {
+		for test, f := range map[string]func(*testing.T, store.Backend){"Keep": keepOpens, "KeepRefuses": keepRefuses, "KeepFails": keepFails, "KeepAtOnce": keepAtOnce, "Drop": dropForgets} {
 			t.Run(name+" "+test, func(t *testing.T) { f(t, open(t)) })
 		}
 		t.Run(name+" claim", func(t *testing.T) {

@@ -43,7 +43,7 @@ type Tier struct {
 	// release has named by its digest alone. Set it like WritePrivate. With nil, none may.
 	MayUseBare func(name digest.Digest) bool
 
-	bucket store.Keeper
+	bucket store.Backend
 	local  *store.Store
 	read   health
 	write  health
@@ -81,7 +81,7 @@ type State struct {
 
 // New returns a tier between a bucket and the local store of a seed. Run has to be called to write
 // to the bucket.
-func New(bucket store.Keeper, local *store.Store) *Tier {
+func New(bucket store.Backend, local *store.Store) *Tier {
 	return &Tier{
 		bucket: bucket, local: local, written: make(map[blobCopy]bool), postponed: make(map[blobCopy]time.Time),
 		known: lrucache.New[blobCopy, known](maxKnown),

@@ -20,8 +20,8 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -218,7 +218,7 @@ func fill(t *testing.T, s *store.Store, d digest.Digest, data []byte) {
 	defer p.Close()
 	for i, hash := range o.Hashes {
 		off := int64(i) * o.PieceSize
-		if err := p.WritePiece(i, data[off:min(off+o.PieceSize, o.Size)], hash, nil); err != nil {
+		if err := p.FinishPiece(i, 0, data[off:min(off+o.PieceSize, o.Size)], hash, store.Step{}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -229,7 +229,7 @@ func fill(t *testing.T, s *store.Store, d digest.Digest, data []byte) {
 	_ = b.Close()
 }
 
-func keep(t *testing.T, k store.Keeper, d digest.Digest, data []byte) {
+func keep(t *testing.T, k store.Backend, d digest.Digest, data []byte) {
 	t.Helper()
 	if err := k.Keep(t.Context(), d, outline(data), bytes.NewReader(data)); err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 const (

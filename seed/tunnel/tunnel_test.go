@@ -17,7 +17,7 @@ import (
 
 	"github.com/meshd-project/meshd/dht/hosttest"
 	"github.com/meshd-project/meshd/internal/share"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 const echo = "echo.test:443" // answers with the first four bytes, and closes

@@ -21,6 +21,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
+	"github.com/meshd-project/meshd/internal/runtimes/cri"
 )
 
 const (
@@ -192,7 +194,7 @@ func contentDirectory(ctx context.Context, socket string) string {
 	if socket == "" {
 		return ""
 	}
-	conn, err := dialGRPC(socket)
+	conn, err := cri.Dial(socket)
 	if err != nil {
 		return ""
 	}

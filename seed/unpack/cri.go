@@ -10,40 +10,32 @@ import (
 	"slices"
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
-	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
+	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/meshd-project/meshd/internal/runtimes/cri"
 )
 
 // criClient speaks Kubernetes' container runtime interface.
-type criClient struct {
-	conn   *grpc.ClientConn
-	images cri.ImageServiceClient
-}
-
-func dialGRPC(socket string) (*grpc.ClientConn, error) {
-	return grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
-}
+type criClient struct{ conn *cri.Conn }
 
 func newCRI(socket string) (client, error) {
-	conn, err := dialGRPC(socket)
+	conn, err := cri.Dial(socket)
 	if err != nil {
 		return nil, err
 	}
-	return &criClient{conn, cri.NewImageServiceClient(conn)}, nil
+	return &criClient{conn}, nil
 }
 
 func (c *criClient) close() { _ = c.conn.Close() }
 
-func fromCRI(i *cri.Image) stored {
+func fromCRI(i *runtimeapi.Image) stored {
 	return stored{id: i.GetId(), tags: i.GetRepoTags(), digests: i.GetRepoDigests(), pinned: i.GetPinned()}
 }
 
 func (c *criClient) inspect(ctx context.Context, name string) (stored, error) {
-	got, err := c.images.ImageStatus(ctx, &cri.ImageStatusRequest{Image: &cri.ImageSpec{Image: name}, Verbose: true})
+	got, err := c.conn.Images.ImageStatus(ctx, &runtimeapi.ImageStatusRequest{Image: &runtimeapi.ImageSpec{Image: name}, Verbose: true})
 	if err != nil {
 		return stored{}, criError(err)
 	}
@@ -56,7 +48,7 @@ func (c *criClient) inspect(ctx context.Context, name string) (stored, error) {
 }
 
 func (c *criClient) list(ctx context.Context) (out []stored, err error) {
-	got, err := c.images.ListImages(ctx, &cri.ListImagesRequest{})
+	got, err := c.conn.Images.ListImages(ctx, &runtimeapi.ListImagesRequest{})
 	if err != nil {
 		return nil, criError(err)
 	}
@@ -69,7 +61,7 @@ func (c *criClient) list(ctx context.Context) (out []stored, err error) {
 func (c *criClient) claims(context.Context, int64) (claims, error) { return claims{}, nil }
 
 func (c *criClient) isUsed(ctx context.Context, s stored) (bool, error) {
-	got, err := cri.NewRuntimeServiceClient(c.conn).ListContainers(ctx, &cri.ListContainersRequest{})
+	got, err := runtimeapi.NewRuntimeServiceClient(c.conn).ListContainers(ctx, &runtimeapi.ListContainersRequest{})
 	if err != nil {
 		return false, criError(err)
 	}
@@ -86,12 +78,12 @@ func (c *criClient) isUsed(ctx context.Context, s stored) (bool, error) {
 func (s stored) hasName(name string) bool { return name == s.id || slices.Contains(s.digests, name) }
 
 func (c *criClient) remove(ctx context.Context, s stored) error {
-	_, err := c.images.RemoveImage(ctx, &cri.RemoveImageRequest{Image: &cri.ImageSpec{Image: s.id}})
+	_, err := c.conn.Images.RemoveImage(ctx, &runtimeapi.RemoveImageRequest{Image: &runtimeapi.ImageSpec{Image: s.id}})
 	return criError(err)
 }
 
 func (c *criClient) directory(ctx context.Context) (string, error) {
-	got, err := c.images.ImageFsInfo(ctx, &cri.ImageFsInfoRequest{})
+	got, err := c.conn.Images.ImageFsInfo(ctx, &runtimeapi.ImageFsInfoRequest{})
 	if err != nil {
 		return "", criError(err)
 	}
@@ -117,11 +109,11 @@ func (c *criClient) pull(ctx context.Context, i Image, _ string) (note string, e
 		return "", fmt.Errorf("pass the layers to containerd: %w", criError(err))
 	}
 	l := parseLogin(i.Authorization)
-	request := &cri.PullImageRequest{Image: &cri.ImageSpec{Image: i.Name()}}
-	if l.user != "" { // without Auth, the runtime uses a login of its own if it has one
-		request.Auth = &cri.AuthConfig{Username: l.user, Password: l.password}
+	var auth *runtimeapi.AuthConfig
+	if l.user != "" {
+		auth = &runtimeapi.AuthConfig{Username: l.user, Password: l.password}
 	}
-	_, err = c.images.PullImage(ctx, request)
+	err = c.conn.Pull(ctx, i.Name(), auth)
 	return note, l.explainToken(criError(err))
 }
 

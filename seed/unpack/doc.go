@@ -3,7 +3,7 @@
 //
 // New takes the socket of the runtime, which the operator has to allow. A runtime that responds
 // there as dockerd does, such as podman's service, is used through docker's API. All others are
-// used through Kubernetes' container runtime interface, CRI.
+// used through Kubernetes' container runtime interface, CRI (package internal/runtimes/cri).
 //
 // # One image
 //

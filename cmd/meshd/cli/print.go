@@ -9,8 +9,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/node/api"
-	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // PrintChecks prints a line for each check of doctor, followed by the suggested fix.

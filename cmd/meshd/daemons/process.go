@@ -7,7 +7,8 @@
 //	proxy.go    the proxies in their environments
 //	images.go   the names of their images
 //	podman.go   podman's API service
-//	pull.go     pulls by a client's program; cri.go has those of Kubernetes
+//	pull.go     pulls by a client's program
+//	cri.go      pulls as Kubernetes makes them; nocri.go takes its place in lean builds
 package daemons
 
 import (
@@ -62,21 +63,6 @@ func Running(name string) (all []Args) {
 		}
 	}
 	return all
-}
-
-// RunsSince returns when a daemon was started, or the zero time if it does not run. The result may
-// be up to a second early, because the kernel rounds the time of its boot down.
-func RunsSince(name string) time.Time {
-	for _, p := range processes(name) {
-		stat, err := p.Stat()
-		if err != nil {
-			continue
-		}
-		if seconds, err := stat.StartTime(); err == nil {
-			return time.UnixMilli(int64(seconds * 1000))
-		}
-	}
-	return time.Time{}
 }
 
 func processes(name string) procfs.Procs {

@@ -5,7 +5,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
 )
 
 // ProxyOf returns the proxy in the environment of a running daemon, or else in its systemd unit.

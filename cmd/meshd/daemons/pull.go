@@ -76,6 +76,9 @@ func (p Program) Pull(ctx context.Context, image string, login Login) error {
 // ErrNotStarted means that the client has not even been asked to pull.
 var ErrNotStarted = errors.New("no temporary file")
 
+// ErrLean is the error of all methods of CRI in a lean build.
+var ErrLean = errors.New("this is a lean build of meshd, which cannot ask containerd or CRI-O to pull")
+
 // authsWith returns the logins of a config.json, for the registry of an image. There is one entry
 // in any case, because docker would otherwise look for a credential helper.
 func authsWith(login Login, image string) map[string]any {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/safetext"
+	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/netsim/testbed"
-	"github.com/meshd-project/meshd/node"
 )
 
 // Command is the command line of `meshd demo`.
@@ -19,7 +19,7 @@ type Command struct {
 	Nodes        int           `default:"6" help:"Number of nodes."`
 	Zones        int           `default:"2" help:"Number of zones."`
 	SeedsPerZone int           `default:"1" help:"Number of seeds in each zone."`
-	Size         node.Bytes    `default:"256MiB" placeholder:"SIZE" help:"Size of the image (default ${default})."`
+	Size         units.Bytes   `default:"256MiB" placeholder:"SIZE" help:"Size of the image (default ${default})."`
 	Layers       int           `default:"5" help:"Number of layers in the image, or of files with --model."`
 	Model        bool          `help:"Download an AI model from a hub instead of an image from a registry."`
 	ImageSeed    uint64        `placeholder:"N" help:"Random seed for the content of the image. With 0, each run has a new image."`
@@ -47,7 +47,7 @@ func (c *Command) Validate() error {
 	case c.Layers < 1 || c.Layers > maxLayers:
 		return fmt.Errorf("--layers: want 1 to %d", maxLayers)
 	case c.Size < minSize:
-		return fmt.Errorf("--size: want at least %v", node.Bytes(minSize))
+		return fmt.Errorf("--size: want at least %v", units.Bytes(minSize))
 	case c.Timeout <= 0:
 		return errors.New("--timeout: want more than 0")
 	}

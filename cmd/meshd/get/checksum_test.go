@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/mirror/gateway"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 // A node cuts a response whose bytes prove wrong, and sends the right end to a client that resumes.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/mirror/gateway"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 // Exit codes of `meshd get`, besides 1 for other errors and 2 for a wrong command line.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 func must(t *testing.T, err error) {

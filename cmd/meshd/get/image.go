@@ -22,7 +22,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/internal/dockerconfig"
+	"github.com/meshd-project/meshd/internal/runtimes/dockerconfig"
 )
 
 // refName is the annotation with the name of an image in an OCI layout (OCI image specification,

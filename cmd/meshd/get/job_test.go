@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
 
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 func sample(seed byte, size int) []byte {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/atomicfile"
 	"github.com/meshd-project/meshd/mirror/hub"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 

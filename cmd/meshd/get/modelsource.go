@@ -12,7 +12,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror/hub"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 // hubURL is the hub that models come from unless the node has named another.

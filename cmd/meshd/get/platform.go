@@ -10,7 +10,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
-	"github.com/meshd-project/meshd/seed/platform"
+	"github.com/meshd-project/meshd/internal/oci/platform"
 )
 
 // maxDepth is how many indexes may be nested in each other.

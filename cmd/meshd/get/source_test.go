@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/mirror/gateway"
-	"github.com/meshd-project/meshd/seed/file"
+	"github.com/meshd-project/meshd/mirror/origin/file"
 )
 
 func TestHeaderThatTheGatewayDropsReachesTheServer(t *testing.T) {

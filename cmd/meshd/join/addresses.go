@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshd-project/meshd/node/bootstrap"
+	"github.com/meshd-project/meshd/node/mesh/bootstrap"
 )
 
 const dialTimeout = 3 * time.Second

@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/meshd-project/meshd/internal/atomicfile"
-	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 // file is the state of a file.

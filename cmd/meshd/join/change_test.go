@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/cmd/meshd/setup"
-	"github.com/meshd-project/meshd/node/api"
-	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 func must(t *testing.T, err error) {

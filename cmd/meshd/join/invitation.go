@@ -10,8 +10,8 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/meshd-project/meshd/node/bootstrap"
-	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/mesh/bootstrap"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 // An invitation is one word: the prefix, and then in base64url a JSON object followed by the first

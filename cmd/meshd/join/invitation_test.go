@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 
-	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 func key(b byte) p2p.SecretKey { return bytes.Repeat([]byte{b}, 32) }

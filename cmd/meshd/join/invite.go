@@ -10,9 +10,8 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/node/admin"
-	"github.com/meshd-project/meshd/node/api"
-	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 // InviteCommand is `meshd invite`.
@@ -68,10 +67,7 @@ func (c *InviteCommand) Run(ctx context.Context, std cli.Streams) error {
 
 func (c *InviteCommand) askNode(ctx context.Context) (about api.Invite, err error) {
 	err = c.Do(ctx, http.MethodGet, "/v1/invite", nil, &about)
-	var refusal *admin.Error
 	switch {
-	case errors.As(err, &refusal) && refusal.Status == http.StatusNotFound:
-		return about, errors.New("the running node is older than this program, and cannot invite. Restart it: sudo systemctl restart meshd")
 	case err != nil:
 		return about, fmt.Errorf("node at %s: %w", c.AdminAddr, err)
 	case about.KeyFile == "":

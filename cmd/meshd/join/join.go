@@ -13,7 +13,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/node/api"
+	"github.com/meshd-project/meshd/node/admin/api"
 	"github.com/meshd-project/meshd/node/config"
 )
 

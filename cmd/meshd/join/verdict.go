@@ -10,8 +10,8 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/setup"
-	"github.com/meshd-project/meshd/node/api"
-	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // tellVerdict lets the clients pull, and prints doctor's rows about their routes and then the

@@ -12,9 +12,9 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/node/api"
-	"github.com/meshd-project/meshd/node/doctor"
-	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/admin/api"
+	"github.com/meshd-project/meshd/node/admin/doctor"
+	"github.com/meshd-project/meshd/node/mesh/p2p"
 )
 
 const (

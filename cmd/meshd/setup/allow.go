@@ -11,11 +11,11 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/node/doctor"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // Peers can make the node contact an allowed registry (clientsetup.Settings.Allowed). So setup
@@ -223,7 +223,7 @@ func judgeProbe(w io.Writer, registry string, result doctor.ProbeResult) error {
 	stays := fmt.Sprintf("It stays allowed until you run `%s`", clientsetup.AllowCommand("--undo", registry))
 	switch {
 	case !result.Allowed && !result.Listed:
-		return fmt.Errorf("the running node does not allow %s: upgrade and restart it, or give this command the node's --setup-dir", registry)
+		return fmt.Errorf("the running node does not allow %s: give this command the node's --setup-dir", registry)
 	case result.Obstacle != doctor.NoObstacle:
 		return fmt.Errorf("the node cannot read from %s (%s). If that registry needs a CA, plain HTTP or a proxy, add it to the node's setting `registry` (docs/registries.md). %s",
 			registry, strings.Join(strings.Fields(result.Error), " "), stays)

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/internal/clientsetup"
-	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // allowedIn returns the registries that a node below root allows.

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/runtimes/unpack"
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/internal/unpack"
 )
 
 // plan is what setup does for one client.

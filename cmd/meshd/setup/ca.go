@@ -15,7 +15,8 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/sudo"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/mirror/proxy"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // caName is the name of the certificate's file in the directories of docker and the system.
@@ -39,7 +40,7 @@ type caDir struct {
 
 // certificate returns the certificate of the node's authority and its path.
 func (d caDir) certificate() (path string, data []byte, err error) {
-	path = filepath.Join(d.DataDir, node.CAFile)
+	path = filepath.Join(d.DataDir, config.CAFile)
 	data, err = readFile(path)
 	switch {
 	case err != nil:
@@ -61,7 +62,7 @@ func isCA(data []byte) bool {
 		return false
 	}
 	cert, err := x509.ParseCertificate(block.Bytes)
-	return err == nil && cert.IsCA && strings.HasPrefix(cert.Subject.CommonName, node.CAName)
+	return err == nil && cert.IsCA && strings.HasPrefix(cert.Subject.CommonName, proxy.CAName)
 }
 
 type caShow struct{ caDir }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/sudo"
-	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // The user who has run sudo may have rootless clients, with files of their own. So meshd starts

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 )
 
 // certificatesCommand is `meshd setup certificates`, which a timer runs. It changes only the files

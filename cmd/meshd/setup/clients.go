@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -56,15 +57,31 @@ func (h host) checked(ctx context.Context, c client) client {
 		c.unasked = fault{why: "--dry-run lets no client pull"}
 	case isOnlyTheCallers(c.name):
 		c.unasked = fault{"the program " + c.name + " belongs to the user who has run sudo, so root does not run it", "meshd doctor  # without sudo"}
-	case c.Check(ctx) != nil:
-		c.unasked = fault{c.name + " does not respond", "start " + c.name + ", and run: meshd doctor"}
+	default:
+		c.unasked = c.whyUnusable(c.Check(ctx))
 	}
 	return c
 }
 
-// working returns those clients that can pull. If none can, it returns the first.
+// leanFault is the reason why a lean build does not check containerd and CRI-O.
+var leanFault = fault{daemons.ErrLean.Error(), "meshd doctor  # with a release of meshd, or after `make build`"}
+
+// whyUnusable explains the error of the client's Check.
+func (c client) whyUnusable(err error) fault {
+	switch {
+	case err == nil:
+		return fault{}
+	case errors.Is(err, daemons.ErrLean):
+		return leanFault
+	}
+	return fault{c.name + " does not respond", "start " + c.name + ", and run: meshd doctor"}
+}
+
+// working returns those clients that can pull, or that may be able to although this build cannot
+// ask them. If there is none, it returns the first.
 func working(clients ...client) []client {
-	if found := slices.DeleteFunc(slices.Clone(clients), client.cannotPull); len(found) > 0 {
+	isOut := func(c client) bool { return c.cannotPull() && c.unasked != leanFault }
+	if found := slices.DeleteFunc(slices.Clone(clients), isOut); len(found) > 0 {
 		return found
 	}
 	return clients[:1]

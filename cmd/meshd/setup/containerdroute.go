@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
-	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
 )
 
 const containerdSocket = "/run/containerd/containerd.sock"

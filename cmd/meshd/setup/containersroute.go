@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
-	"github.com/meshd-project/meshd/internal/clientsetup"
-	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"strconv"
 
 	"github.com/meshd-project/meshd/internal/atomicfile"
-	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 )
 
 // containerd fails every pull from a registry, even through a mirror, if its hosts.toml names a file

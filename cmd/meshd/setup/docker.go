@@ -11,8 +11,8 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
-	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/textfile"
 )

@@ -3,7 +3,7 @@ package setup
 import (
 	"slices"
 
-	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
 )
 
 // loginCommand returns the command that brings a registry's private pulls into the mesh, "" if

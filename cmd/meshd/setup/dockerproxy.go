@@ -13,8 +13,8 @@ import (
 	"golang.org/x/net/http/httpproxy"
 
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
-	"github.com/meshd-project/meshd/internal/clientsetup"
-	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 )
 
 // With --proxy the node becomes dockerd's proxy, and takes over the proxy that dockerd had.

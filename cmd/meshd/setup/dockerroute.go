@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
-	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 )
 
 // dockerRouter reads docker's files. A docker that does not respond is taken to have containerd's

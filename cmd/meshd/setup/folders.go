@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
+	"github.com/meshd-project/meshd/mirror/origin"
 )
 
 // The folder of a registry with a port has two spellings: HOST:PORT and HOST_PORT_.

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/internal/clientsetup"
-	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/mirroraddr"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // host is the machine whose clients are set up, the node on it, and what the user has asked for.
@@ -138,7 +138,7 @@ func (h host) commandWords(client string, args ...string) []string {
 			words = append(words, flag, value)
 		}
 	}
-	defaults := node.Default()
+	defaults := config.Default()
 	if h.addr != mirroraddr.Plain { // setup finds both default addresses by itself
 		add("--mirror-addr", h.addr, mirroraddr.Privileged)
 	}

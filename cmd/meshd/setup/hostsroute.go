@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 )
 
 // hostsInUse is the hosts.toml that a client reads for a registry.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 )
 
 // A client may have mirrors already. meshd comes first only if the node reads through all of them.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
-	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/mirroraddr"
-	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // moveCommand is `meshd setup move`. It changes only the port and the names of certificates, and only

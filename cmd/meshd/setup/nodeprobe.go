@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/internal/clientsetup"
-	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // A client that asks meshd first still bypasses the mesh if the node cannot read from the registry.
@@ -145,7 +145,7 @@ func (r Route) after(result doctor.ProbeResult) Route {
 // instead of serving them from the mesh.
 func (r Route) unknownToProxy() Route {
 	r.proxied = false
-	return r.bypassWithAdvice("the node's proxy does not serve it", "make sure that the node is upgraded, reads the same --setup-dir, and has no other proxy-rule for it")
+	return r.bypassWithAdvice("the node's proxy does not serve it", "make sure that the node reads the same --setup-dir and has no other proxy-rule for it")
 }
 
 // blockedBy adds a further fault to the route. The command of the result fixes both faults.

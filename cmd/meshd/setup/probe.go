@@ -48,7 +48,7 @@ func (h host) warnOfPlainPort(w io.Writer) {
 		return
 	}
 	safetext.Fprintf(w, "note: while meshd is stopped, any user of this host can listen on %s, get the clients' passwords and serve them images. "+
-		"A privileged port prevents that (docs/ports.md)\n", h.local)
+		"A privileged port prevents that (docs/clients.md#the-mirrors-two-ports)\n", h.local)
 }
 
 // checkMirror returns an error unless a mirror answers.

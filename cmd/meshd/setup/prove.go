@@ -14,7 +14,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/routecheck"
+	"github.com/meshd-project/meshd/internal/runtimes/routecheck"
 )
 
 // A route is proved by a pull of a made-up image with the real client (package routecheck).

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
-	"github.com/meshd-project/meshd/internal/routecheck"
-	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/internal/runtimes/routecheck"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // fakeClient has files that say one thing, and pulls that may do another.
@@ -132,6 +132,29 @@ func TestOnlyWhatTheNodeHasSeenIsMesh(t *testing.T) {
 				t.Errorf("the pulls had the logins %v, want %v", row.client.logins, want)
 			}
 		})
+	}
+}
+
+// leanCRI is daemons.CRI as a lean build has it.
+type leanCRI struct{ daemons.Puller }
+
+func (leanCRI) Check(context.Context) error { return daemons.ErrLean }
+
+// That nerdctl uses the mesh says nothing about the pulls of Kubernetes.
+func TestLeanBuildCallsTheRouteOfContainerdUnchecked(t *testing.T) {
+	h := startNode(t)
+	files := Route{Registry: "docker.io", PublicWay: NotChecked, PrivateWay: NotChecked}
+	nerdctl := &fakeClient{files: files, mirror: h.url(), sendsLogin: true}
+	clients := working(
+		h.checked(t.Context(), client{name: "containerd", router: nerdctl, Puller: leanCRI{}}),
+		client{name: "nerdctl", router: nerdctl, Puller: nerdctl})
+	routes := routesOf(t.Context(), h, clients, "")
+	if len(routes) != 2 || !routes[1].Private {
+		t.Fatalf("got %v, want a route of containerd, and a proved one of nerdctl", routes)
+	}
+	const want = "containerd, docker.io: public and private pulls are not checked: this is a lean build"
+	if c := routes[0].Check(); c.Level != doctor.Skipped || !strings.HasPrefix(c.Found, want) {
+		t.Errorf("got %+v, want %q", c, want)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
 )
 
 // record is a client's file in --setup-dir: what the node has to know, and what --undo needs. It

@@ -13,9 +13,8 @@ import (
 )
 
 const (
-	registriesConf = "etc/containers/registries.conf"
-	registriesDir  = "etc/containers/registries.conf.d"
-	registriesOwn  = "meshd.conf"
+	registriesDir = "etc/containers/registries.conf.d"
+	registriesOwn = "meshd.conf"
 )
 
 // registries adds the mirror for podman, buildah, skopeo and CRI-O, in a file of meshd's own.

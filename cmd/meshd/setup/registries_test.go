@@ -9,6 +9,8 @@ import (
 	"testing"
 )
 
+const registriesConf = "etc/containers/registries.conf"
+
 // A registry that the user has configured keeps these settings, however they are written. Setup
 // says so, and adds the mirror for the others.
 func TestConfiguredRegistriesAreSkipped(t *testing.T) {

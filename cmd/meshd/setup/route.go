@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/meshd-project/meshd/internal/clientsetup"
-	"github.com/meshd-project/meshd/node/doctor"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
+	"github.com/meshd-project/meshd/mirror/origin"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // Way says where pulls go.

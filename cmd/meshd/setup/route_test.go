@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
-	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 func TestDoctorWarnsOfDockersRouteUntilItsCommandWasRun(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
-	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/node/admin/doctor"
 )
 
 // Runtimes are the clients that pull images on this host, as `meshd doctor` finds them.

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/runtimes/clientsetup"
 )
 
 // A rootless docker sends its header to hostLoopback, which becomes another machine when docker
@@ -48,7 +48,7 @@ func (h host) seal(ctx context.Context, registry, login string) (string, error) 
 	defer resp.Body.Close()
 	var body struct{ Token string }
 	if json.NewDecoder(resp.Body).Decode(&body) != nil || !isSealed("Bearer "+body.Token) {
-		return "", errors.New("it is older than this program, or the login is no user name and password")
+		return "", errors.New("the login is no user name and password")
 	}
 	return "Bearer " + body.Token, nil
 }

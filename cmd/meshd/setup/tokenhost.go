@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 )
 
 // docker's BuildKit fetches all tokens with the TLS settings of the first host in hosts.toml. If

@@ -15,6 +15,8 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // Command is the command line of `meshd sim`.
@@ -58,11 +60,11 @@ func (f *engineFlags) options() netsim.Options {
 
 // find reads the scenario files or ready-made scenarios with these names, and prints their warnings.
 // Commands call it before the first run, so that a mistake in any scenario shows at once.
-func find(std cli.Streams, names []string) ([]*netsim.Scenario, error) {
-	var runs []*netsim.Scenario
+func find(std cli.Streams, names []string) ([]*spec.Scenario, error) {
+	var runs []*spec.Scenario
 	for _, name := range names {
 		some, err := netsim.Find(name)
-		var bad *netsim.Error
+		var bad *spec.Error
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil, cli.Usagef("%w (meshd sim list shows the names)", err)
@@ -73,7 +75,7 @@ func find(std cli.Streams, names []string) ([]*netsim.Scenario, error) {
 		}
 		runs = append(runs, some...)
 	}
-	netsim.WriteWarnings(std.Err, runs...)
+	spec.WriteWarnings(std.Err, runs...)
 	return runs, nil
 }
 
@@ -90,7 +92,7 @@ func newRunner(std cli.Streams, total int) *runner {
 
 // run runs a scenario. Its error names the run. It may return a result together with an error:
 // what the run had reached when it failed.
-func (p *runner) run(ctx context.Context, s *netsim.Scenario, opts netsim.Options) (*netsim.Result, error) {
+func (p *runner) run(ctx context.Context, s *spec.Scenario, opts netsim.Options) (*report.Result, error) {
 	p.n++
 	name := s.Name
 	if opts.System != "" && opts.System != "meshd" {
@@ -103,8 +105,8 @@ func (p *runner) run(ctx context.Context, s *netsim.Scenario, opts netsim.Option
 	p.bar.begin(label)
 	defer p.bar.end()
 	opts.Progress = p.bar.show
-	r, err := s.Run(ctx, opts)
-	var stalled *netsim.StalledError
+	r, err := netsim.Run(ctx, s, opts)
+	var stalled *report.StalledError
 	switch {
 	case err == nil && r.Failed > 0 && r.Completed == 0:
 		return r, fmt.Errorf("%s: nobody got the image", name)
@@ -122,14 +124,14 @@ func (p *runner) run(ctx context.Context, s *netsim.Scenario, opts netsim.Option
 
 // plot draws the results of one scenario into dir. If there are several scenarios, each gets its
 // own directory below dir.
-func plot(dir string, scenarios int, results []*netsim.Result) error {
+func plot(dir string, scenarios int, results []*report.Result) error {
 	if len(results) == 0 {
 		return nil
 	}
 	if scenarios > 1 {
 		dir = filepath.Join(dir, fileName(results[0].Scenario))
 	}
-	return netsim.Plot(dir, results...)
+	return report.Plot(dir, results...)
 }
 
 // fileName turns the name of a run into a file name: "table-20 layers[0].size=1.28GB" becomes

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/lab"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // contestScenarios are what `meshd sim lab --rival` runs if no scenario is named.
@@ -16,7 +16,7 @@ var contestScenarios = []string{"rivals-8"}
 
 // contest pulls the image of each scenario through meshd and through other systems, and prints
 // what was complete when a run failed.
-func (c *labCommand) contest(ctx context.Context, std cli.Streams, runs []*netsim.Scenario) error {
+func (c *labCommand) contest(ctx context.Context, std cli.Streams, runs []*spec.Scenario) error {
 	var all []*lab.Contest
 	var errs []error
 	for _, s := range runs {

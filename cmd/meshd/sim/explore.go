@@ -11,8 +11,8 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/explore"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // maxFleets is the highest value that --count accepts.
@@ -102,7 +102,7 @@ func (c *exploreCommand) judgeFiles(ctx context.Context, std cli.Streams) ([]exp
 	var verdicts []explore.Verdict
 	for _, s := range runs {
 		v, err := explore.Judge(ctx, s)
-		if bad := new(*netsim.Error); errors.As(err, bad) {
+		if bad := new(*spec.Error); errors.As(err, bad) {
 			return verdicts, cli.Usagef("%w", err)
 		} else if err != nil {
 			return verdicts, err

@@ -6,8 +6,8 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/lab"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // forecastScenarios are what `meshd sim lab --plan` runs if no scenario is named.
@@ -15,7 +15,7 @@ var forecastScenarios = []string{"plan-3-sites"}
 
 // forecast makes a plan from the running mesh of each scenario, and compares it with the next
 // rollout in that mesh.
-func (c *labCommand) forecast(ctx context.Context, std cli.Streams, runs []*netsim.Scenario) error {
+func (c *labCommand) forecast(ctx context.Context, std cli.Streams, runs []*spec.Scenario) error {
 	for _, s := range runs {
 		f, err := lab.RunForecast(ctx, s, lab.Options{Progress: std.Err, Logs: c.Logs})
 		if err != nil {

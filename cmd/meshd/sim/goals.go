@@ -7,6 +7,8 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // quickNodes is the largest number of nodes with which --quick runs a scenario.
@@ -31,7 +33,7 @@ func (c *goalsCommand) Run(ctx context.Context, std cli.Streams) error {
 		rivals = netsim.Systems[1:]
 	}
 	p := newRunner(std, len(runs)*(1+len(rivals)))
-	var rows []netsim.Scored
+	var rows []report.Scored
 	var errs []error
 	missed := 0
 	for _, s := range runs {
@@ -47,7 +49,7 @@ func (c *goalsCommand) Run(ctx context.Context, std cli.Streams) error {
 		missed += len(row.Goals.Missed(row.Result))
 	}
 	if len(rows) > 0 {
-		errs = append(errs, netsim.WriteGoals(std.Out, rivals, rows...))
+		errs = append(errs, report.WriteGoals(std.Out, rivals, rows...))
 	}
 	if missed > 0 {
 		errs = append(errs, fmt.Errorf("%d goals missed", missed))
@@ -57,7 +59,7 @@ func (c *goalsCommand) Run(ctx context.Context, std cli.Streams) error {
 
 // runs returns the runs that have goals: those of the named scenarios, or of all ready-made ones
 // if none is named.
-func (c *goalsCommand) runs(std cli.Streams) ([]*netsim.Scenario, error) {
+func (c *goalsCommand) runs(std cli.Streams) ([]*spec.Scenario, error) {
 	names := c.Names
 	if len(names) == 0 {
 		names = netsim.Ready()
@@ -66,7 +68,7 @@ func (c *goalsCommand) runs(std cli.Streams) ([]*netsim.Scenario, error) {
 	if err != nil {
 		return nil, err
 	}
-	var runs []*netsim.Scenario
+	var runs []*spec.Scenario
 	for _, s := range all {
 		switch {
 		case !s.Goals.Given():
@@ -82,9 +84,9 @@ func (c *goalsCommand) runs(std cli.Streams) ([]*netsim.Scenario, error) {
 
 // row runs a scenario with meshd and with the rivals, and returns their results as a row of the
 // table. A rival that does not support the scenario has no result there; that is not an error.
-func (c *goalsCommand) row(ctx context.Context, p *runner, s *netsim.Scenario, rivals []string) (netsim.Scored, error) {
+func (c *goalsCommand) row(ctx context.Context, p *runner, s *spec.Scenario, rivals []string) (report.Scored, error) {
 	r, err := p.run(ctx, s, c.options())
-	row := netsim.Scored{Goals: s.Goals, Result: r}
+	row := report.Scored{Goals: s.Goals, Result: r}
 	for _, system := range rivals {
 		if ctx.Err() != nil {
 			break

@@ -12,6 +12,8 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/lab"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // maxSlower is the highest value that --slower accepts.
@@ -33,7 +35,7 @@ type labCommand struct {
 	JSON    bool    `name:"json" help:"Print the simulator's and the lab's result of each scenario as a JSON object."`
 	Strict  bool    `help:"Fail if the results of the simulator and the lab differ too much."`
 
-	run func(context.Context, *netsim.Scenario, lab.Options) (*lab.Result, error) // lab.Run unless a test sets it
+	run func(context.Context, *spec.Scenario, lab.Options) (*lab.Result, error) // lab.Run unless a test sets it
 }
 
 // Validate checks the flags. kong calls it before Run.
@@ -104,7 +106,7 @@ func (c *labCommand) Run(ctx context.Context, std cli.Streams) error {
 
 // pair runs a scenario in the simulator and in the lab. If it fails, it returns what was complete by
 // then; Measured is nil if nothing was.
-func (c *labCommand) pair(ctx context.Context, p *runner, std cli.Streams, s *netsim.Scenario) (lab.Pair, error) {
+func (c *labCommand) pair(ctx context.Context, p *runner, std cli.Streams, s *spec.Scenario) (lab.Pair, error) {
 	model := *s
 	model.Pull.Manifest = true // the clients of the lab always ask for it
 	simulated, err := c.simulate(ctx, p, &model)
@@ -122,7 +124,7 @@ func (c *labCommand) pair(ctx context.Context, p *runner, std cli.Streams, s *ne
 	if err == nil && c.Direct && len(s.Faults) == 0 {
 		opts := c.options()
 		opts.System = "direct"
-		if pair.SimulatedDirect, err = model.Run(ctx, opts); err == nil {
+		if pair.SimulatedDirect, err = netsim.Run(ctx, &model, opts); err == nil {
 			pair.Direct, err = c.measure(ctx, std, s, lab.Options{Direct: true})
 		}
 	}
@@ -131,7 +133,7 @@ func (c *labCommand) pair(ctx context.Context, p *runner, std cli.Streams, s *ne
 
 // measure runs a scenario in the lab, with the system that opts names, and returns the medians of
 // all runs. If a run fails, it returns those of the earlier ones, nil if there are none.
-func (c *labCommand) measure(ctx context.Context, std cli.Streams, s *netsim.Scenario, opts lab.Options) (*lab.Result, error) {
+func (c *labCommand) measure(ctx context.Context, std cli.Streams, s *spec.Scenario, opts lab.Options) (*lab.Result, error) {
 	opts.Progress = std.Err
 	var runs []*lab.Result
 	for i := range c.Runs {
@@ -153,8 +155,8 @@ func (c *labCommand) measure(ctx context.Context, std cli.Streams, s *netsim.Sce
 // simulate runs a scenario with several seeds and returns the run in which the last host took the
 // median time. One seed would not be enough: the node ids, which depend on it, decide which node
 // imports which piece, and in the lab they also differ from run to run.
-func (c *labCommand) simulate(ctx context.Context, p *runner, s *netsim.Scenario) (*netsim.Result, error) {
-	var all []*netsim.Result
+func (c *labCommand) simulate(ctx context.Context, p *runner, s *spec.Scenario) (*report.Result, error) {
+	var all []*report.Result
 	for i := range c.Sims {
 		opts := c.options()
 		opts.Seed = s.Seed + uint64(i)
@@ -164,7 +166,7 @@ func (c *labCommand) simulate(ctx context.Context, p *runner, s *netsim.Scenario
 		}
 		all = append(all, r)
 	}
-	slices.SortFunc(all, func(a, b *netsim.Result) int { return cmp.Compare(a.LastS, b.LastS) })
+	slices.SortFunc(all, func(a, b *report.Result) int { return cmp.Compare(a.LastS, b.LastS) })
 	return all[len(all)/2], nil
 }
 
@@ -182,7 +184,7 @@ func (c *labCommand) print(std cli.Streams, pairs []lab.Pair) error {
 	if c.JSON {
 		for _, p := range pairs {
 			if err := printJSON(std, struct {
-				Simulated *netsim.Result `json:"simulator"`
+				Simulated *report.Result `json:"simulator"`
 				Measured  *lab.Result    `json:"lab"`
 				Chain     *lab.Result    `json:"chain,omitempty"`
 				Proxies   *lab.Result    `json:"proxies,omitempty"`

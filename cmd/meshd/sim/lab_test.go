@@ -9,8 +9,9 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/lab"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // An interrupted lab prints what it has measured by then, as a run may take minutes.
@@ -33,13 +34,13 @@ func TestInterruptedLabPrintsCompleteRuns(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			left := row.complete
-			run := func(ctx context.Context, s *netsim.Scenario, o lab.Options) (*lab.Result, error) {
+			run := func(ctx context.Context, s *spec.Scenario, o lab.Options) (*lab.Result, error) {
 				if left == 0 {
 					cancel()
 					return nil, ctx.Err()
 				}
 				left--
-				r := &lab.Result{Result: netsim.Result{Scenario: s.Name, System: "lab", Completed: 2}}
+				r := &lab.Result{Result: report.Result{Scenario: s.Name, System: "lab", Completed: 2}}
 				if o.Chain {
 					r.System = "chain"
 				}
@@ -74,8 +75,8 @@ func TestLabRunsProxiesOnlyWithoutFaults(t *testing.T) {
 			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			run := func(_ context.Context, s *netsim.Scenario, o lab.Options) (*lab.Result, error) {
-				r := &lab.Result{Result: netsim.Result{Scenario: s.Name, System: "lab", Completed: 2}}
+			run := func(_ context.Context, s *spec.Scenario, o lab.Options) (*lab.Result, error) {
+				r := &lab.Result{Result: report.Result{Scenario: s.Name, System: "lab", Completed: 2}}
 				if o.Proxies {
 					r.System = "proxies"
 				}

@@ -13,8 +13,10 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/plan"
-	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 	"github.com/meshd-project/meshd/node/admin/client"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // askTimeout is how long the node may take to ask all others.
@@ -54,12 +56,12 @@ func (c *planCommand) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	runner := newRunner(std, plan.Runs(rollouts))
-	p, err := plan.Make(ctx, rollouts, func(ctx context.Context, s *netsim.Scenario, o netsim.Options) (*netsim.Result, error) {
+	p, err := plan.Make(ctx, rollouts, func(ctx context.Context, s *spec.Scenario, o netsim.Options) (*report.Result, error) {
 		opts := c.options()
 		opts.System = o.System
 		return runner.run(ctx, s, opts)
 	})
-	if bad := new(*netsim.Error); errors.As(err, bad) {
+	if bad := new(*spec.Error); errors.As(err, bad) {
 		return cli.Usagef("%w", err)
 	} else if err != nil {
 		return err
@@ -82,13 +84,13 @@ func (c *planCommand) Run(ctx context.Context, std cli.Streams) error {
 }
 
 // rollouts returns the runs to plan and, if they come from the mesh, the text of their file.
-func (c *planCommand) rollouts(ctx context.Context, std cli.Streams) ([]*netsim.Scenario, []byte, error) {
+func (c *planCommand) rollouts(ctx context.Context, std cli.Streams) ([]*spec.Scenario, []byte, error) {
 	if c.File != "" {
 		runs, err := find(std, []string{c.File})
 		return runs, nil, err
 	}
 	admin, err := client.New(client.Config{
-		Addr: c.AdminAddr, TokenFile: c.AdminTokenFile, CA: c.AdminCA, OwnToken: filepath.Join(c.DataDir, node.AdminTokenFile),
+		Addr: c.AdminAddr, TokenFile: c.AdminTokenFile, CA: c.AdminCA, OwnToken: filepath.Join(c.DataDir, config.AdminTokenFile),
 	})
 	if err != nil {
 		return nil, nil, cli.Usagef("%w", err)
@@ -106,6 +108,6 @@ func (c *planCommand) rollouts(ctx context.Context, std cli.Streams) ([]*netsim.
 			return nil, nil, err
 		}
 	}
-	s, err := netsim.Parse("the scenario of the mesh", text)
-	return []*netsim.Scenario{s}, text, err
+	s, err := spec.Parse("the scenario of the mesh", text)
+	return []*spec.Scenario{s}, text, err
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/meshd-project/meshd/internal/safetext"
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
 )
 
 // barAfter is how long a run takes before it gets a progress bar.
@@ -24,7 +24,7 @@ type progress struct {
 	began time.Time
 	all   *mpb.Progress
 	bar   *mpb.Bar // of the present run; nil if it has none
-	now   atomic.Pointer[netsim.Progress]
+	now   atomic.Pointer[report.Progress]
 }
 
 func newProgress(w io.Writer) *progress {
@@ -33,7 +33,7 @@ func newProgress(w io.Writer) *progress {
 
 func (b *progress) begin(label string) { b.label, b.began = label, time.Now() }
 
-func (b *progress) show(p netsim.Progress) {
+func (b *progress) show(p report.Progress) {
 	if b.out == nil || time.Since(b.began) < barAfter {
 		return
 	}

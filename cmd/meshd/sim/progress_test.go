@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
 )
 
 func TestNoProgressBarWithoutTerminal(t *testing.T) {
@@ -17,7 +17,7 @@ func TestNoProgressBarWithoutTerminal(t *testing.T) {
 	p := newProgress(file)
 	p.begin("x")
 	p.began = time.Time{}
-	p.show(netsim.Progress{})
+	p.show(report.Progress{})
 	p.end()
 	if info, err := file.Stat(); err != nil || info.Size() > 0 {
 		t.Errorf("wrote %d bytes, error %v", info.Size(), err)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/report"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // runCommand is `meshd sim run`, which simulates scenarios.
@@ -67,14 +69,14 @@ func (c *runCommand) Run(ctx context.Context, std cli.Streams) error {
 }
 
 // runAll runs every scenario with every system and each seed.
-func (c *runCommand) runAll(ctx context.Context, std cli.Streams, runs []*netsim.Scenario, systems []string, opts netsim.Options) error {
+func (c *runCommand) runAll(ctx context.Context, std cli.Streams, runs []*spec.Scenario, systems []string, opts netsim.Options) error {
 	p := newRunner(std, len(runs)*len(systems)*c.Seeds)
-	var groups [][]*netsim.Result // by scenario and system
+	var groups [][]*report.Result // by scenario and system
 	var errs []error
 	for _, s := range runs {
-		var first []*netsim.Result // of each system
+		var first []*report.Result // of each system
 		for _, system := range systems {
-			var results []*netsim.Result
+			var results []*report.Result
 			for i := 0; i < c.Seeds && ctx.Err() == nil; i++ {
 				one := opts
 				one.System, one.Seed = system, cmp.Or(opts.Seed, s.Seed)+uint64(i)
@@ -99,8 +101,8 @@ func (c *runCommand) runAll(ctx context.Context, std cli.Streams, runs []*netsim
 }
 
 // plotSweeps draws the runs of each sweep into one picture.
-func plotSweeps(dir string, groups [][]*netsim.Result) error {
-	sweeps := map[string][]*netsim.Result{}
+func plotSweeps(dir string, groups [][]*report.Result) error {
+	sweeps := map[string][]*report.Result{}
 	for _, g := range groups {
 		name, _, _ := strings.Cut(g[0].Scenario, " ")
 		sweeps[name] = append(sweeps[name], g[0])
@@ -108,33 +110,33 @@ func plotSweeps(dir string, groups [][]*netsim.Result) error {
 	var errs []error
 	for name, results := range sweeps {
 		if len(results) > 1 {
-			errs = append(errs, netsim.PlotRuns(filepath.Join(dir, fileName(name)), results...))
+			errs = append(errs, report.PlotRuns(filepath.Join(dir, fileName(name)), results...))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (c *runCommand) printRuns(std cli.Streams, groups [][]*netsim.Result) error {
+func (c *runCommand) printRuns(std cli.Streams, groups [][]*report.Result) error {
 	all := slices.Concat(groups...)
 	var errs []error
 	if c.CSV != "" {
 		var text bytes.Buffer
-		errs = append(errs, netsim.WriteHosts(&text, all...), os.WriteFile(c.CSV, text.Bytes(), 0o644))
+		errs = append(errs, report.WriteHosts(&text, all...), os.WriteFile(c.CSV, text.Bytes(), 0o644))
 	}
 	if c.Seeds > 1 && !c.JSON && len(groups) > 0 {
-		return errors.Join(append(errs, netsim.WriteSeeds(std.Out, groups...))...)
+		return errors.Join(append(errs, report.WriteSeeds(std.Out, groups...))...)
 	}
 	return errors.Join(append(errs, c.print(std, all))...)
 }
 
-func (c *runCommand) print(std cli.Streams, results []*netsim.Result) error {
+func (c *runCommand) print(std cli.Streams, results []*report.Result) error {
 	if !c.JSON && len(results) > 0 {
-		return netsim.WriteTable(std.Out, results...)
+		return report.WriteTable(std.Out, results...)
 	}
 	for _, r := range results {
 		// The wall time is not part of Result's own JSON, which is the same for the same seed.
 		err := printJSON(std, struct {
-			*netsim.Result
+			*report.Result
 			WallS float64 `json:"wall_s"`
 		}{r, r.WallS})
 		if err != nil {

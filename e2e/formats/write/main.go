@@ -20,8 +20,8 @@ import (
 
 	"github.com/meshd-project/meshd/e2e/formats"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
+	"github.com/meshd-project/meshd/mirror/origin/origintest"
 	"github.com/meshd-project/meshd/netsim/testbed"
-	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
 // settleTime lets the nodes sync their blobs. Their index lists only blobs that are a minute old.

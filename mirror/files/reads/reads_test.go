@@ -100,7 +100,7 @@ func (m *mesh) keep(n *Table, name digest.Digest, content string) error {
 		return err
 	}
 	defer p.Close()
-	if err := p.WritePiece(0, []byte(content), sha256.Sum256([]byte(content)), nil); err != nil {
+	if err := p.FinishPiece(0, 0, []byte(content), sha256.Sum256([]byte(content)), store.Step{}, nil); err != nil {
 		return err
 	}
 	root, err := p.Root()
@@ -313,7 +313,7 @@ func TestNewReadDeletesThePiecesOfOneThatWasLeft(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(p.WritePiece(0, []byte{1}, sha256.Sum256([]byte{1}), nil), p.Close()); err != nil || len(s.List()) != 1 {
+	if err := errors.Join(p.FinishPiece(0, 0, []byte{1}, sha256.Sum256([]byte{1}), store.Step{}, nil), p.Close()); err != nil || len(s.List()) != 1 {
 		t.Fatal(s.List(), err)
 	}
 	left.Close(byterange.Run{})
