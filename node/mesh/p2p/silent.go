@@ -31,6 +31,8 @@ const (
 
 	silentPoll  = 50 * time.Millisecond
 	pokeTimeout = 5 * time.Second
+	// delayedAck is how long Linux may usually hold an acknowledgement back.
+	delayedAck = 40 * time.Millisecond
 
 	// replaceSilent is the reason that libp2p gets for a dial beside a silent connection.
 	replaceSilent = "replace a silent connection"
@@ -52,8 +54,8 @@ func (s *silentConns) watch(c *memberConn) *tcpstate.Watch {
 	return tcpstate.NewWatch(c.Conn, func(ctx context.Context, since time.Time) { s.replace(ctx, c, since) })
 }
 
-// replace dials a new connection beside a silent one. It closes the silent one if the new one
-// answers first, or if the host is gone. ctx ends if the silent one answers.
+// replace dials a new connection beside a silent one. It closes the silent one if only the new one
+// answers, or if the host is gone. ctx ends if the silent one answers.
 func (s *silentConns) replace(ctx context.Context, c *memberConn, since time.Time) {
 	addr, id, replaced := c.RemoteAddr(), s.peerOf(c), make(chan struct{})
 	heard := func() bool { return s.heard(tcpstate.IP(addr), time.Since(since)) }
@@ -106,7 +108,7 @@ func (s *silentConns) peerOf(c *memberConn) peer.ID {
 	return ""
 }
 
-// dialBeside reports whether another connection with the peer of c answers before ctx ends. The
+// dialBeside reports whether another connection with the peer of c answers while c stays silent. The
 // peer may be the one that dials it.
 func (s *silentConns) dialBeside(ctx context.Context, c *memberConn, id peer.ID, since time.Time) bool {
 	if !c.accepted {
@@ -121,20 +123,42 @@ func (s *silentConns) dialBeside(ctx context.Context, c *memberConn, id peer.ID,
 			sleep.For(ctx, eagerPause)
 		}
 	}()
-	answers := func(conn network.Conn) bool {
-		other := memberConnOf(conn)
-		if other == nil || other == c {
-			return false
+	return awaitReplacement(ctx, since, func() (own tcpstate.State, others []tcpstate.State) {
+		for _, conn := range s.network.ConnsToPeer(id) {
+			other := memberConnOf(conn)
+			if other == nil || other == c {
+				continue
+			}
+			if state, open := tcpstate.Of(other.Conn); open {
+				others = append(others, state)
+			}
 		}
-		state, open := tcpstate.Of(other.Conn)
-		return open && state.Silence < time.Since(since)-tcpstate.SilentAfter/2
-	}
-	for !slices.ContainsFunc(s.network.ConnsToPeer(id), answers) {
+		own, _ = tcpstate.Of(c.Conn)
+		return own, others
+	})
+}
+
+// connStates returns the state of a silent connection, and of the other ones with the same peer.
+type connStates func() (own tcpstate.State, others []tcpstate.State)
+
+// awaitReplacement waits until another connection answers, and reports whether the silent one is to
+// be closed. The silent one gets a last round trip to answer too. After a break, all connections
+// come back at about the same time, and the two hosts may hear them in different orders. If each
+// connection were closed in favour of another one, the hosts would lose each other.
+func awaitReplacement(ctx context.Context, since time.Time, states connStates) bool {
+	hasAnswered := func(s tcpstate.State) bool { return s.Silence < time.Since(since)-tcpstate.SilentAfter/2 }
+	own, others := states()
+	for !slices.ContainsFunc(others, hasAnswered) {
 		if !sleep.For(ctx, silentPoll/2) {
 			return false
 		}
+		own, others = states()
 	}
-	return true
+	if !sleep.For(ctx, own.RTT+delayedAck) {
+		return false
+	}
+	own, _ = states()
+	return !hasAnswered(own)
 }
 
 // memberConnOf returns the connection below one of libp2p, nil if that is closed.
