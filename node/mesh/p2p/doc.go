@@ -32,6 +32,6 @@
 // A connection is silent if the other host acknowledges nothing for a moment. Its kernel sends the
 // acknowledgements, so a busy process is not silent. The network may have a short break, a firewall
 // may have forgotten the connection, or the host may be gone. The node dials a new connection beside
-// the silent one, and closes the silent one if only another one answers. If none does, it gives the
-// host up (silent.go).
+// the silent one, and closes the silent one if it stays silent while another one answers. If none
+// answers, the node gives the host up (silent.go).
 package p2p

@@ -31,7 +31,7 @@ const (
 
 	silentPoll  = 50 * time.Millisecond
 	pokeTimeout = 5 * time.Second
-	// delayedAck is how long Linux may usually hold an acknowledgement back.
+	// delayedAck is how long Linux usually delays an acknowledgement.
 	delayedAck = 40 * time.Millisecond
 
 	// replaceSilent is the reason that libp2p gets for a dial beside a silent connection.
@@ -54,8 +54,8 @@ func (s *silentConns) watch(c *memberConn) *tcpstate.Watch {
 	return tcpstate.NewWatch(c.Conn, func(ctx context.Context, since time.Time) { s.replace(ctx, c, since) })
 }
 
-// replace dials a new connection beside a silent one. It closes the silent one if only the new one
-// answers, or if the host is gone. ctx ends if the silent one answers.
+// replace dials a new connection beside a silent one. It closes the silent one if another one answers
+// in its place, or if the host is gone. ctx ends if the silent one answers.
 func (s *silentConns) replace(ctx context.Context, c *memberConn, since time.Time) {
 	addr, id, replaced := c.RemoteAddr(), s.peerOf(c), make(chan struct{})
 	heard := func() bool { return s.heard(tcpstate.IP(addr), time.Since(since)) }
