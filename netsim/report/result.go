@@ -114,9 +114,11 @@ const BinS = float64(Bin) / 1e9
 
 // LinkLoad is the traffic on a shared link.
 type LinkLoad struct {
-	Name  string  `json:"name"`
-	Bytes int64   `json:"bytes"`
-	Peak  float64 `json:"peak"` // highest load within one Bin, as a share of the capacity; 0: no limit
+	Name  string `json:"name"`
+	Bytes int64  `json:"bytes"`
+	// Peak is the highest load within one Bin, as a share of the highest capacity that the link has
+	// had. It is 0 for a link without a limit.
+	Peak float64 `json:"peak"`
 }
 
 // ZoneTime is how long the judged hosts of a zone took that finished.

@@ -146,14 +146,10 @@ func (s series) heading() string {
 	return heading
 }
 
-// highest returns the highest rate that the chart has to show. When a transfer is stopped, its bytes in
-// flight count at once. That spike may exceed the capacity of the link, and is cut off.
+// highest returns the highest rate of the series, 0 if it has none.
 func (s series) highest() (highest float64) {
 	for _, rate := range s.rates {
 		highest = max(highest, rate)
-	}
-	if s.capacity > 0 {
-		return min(highest, s.capacity)
 	}
 	return highest
 }

@@ -74,7 +74,7 @@ func (net *Network) fillSeries(r *report.Result) {
 		rates := perSecond(net.traffic.pipes[int32(l)])
 		r.Pipes[name] = rates
 		load := report.LinkLoad{Name: name, Bytes: bytes}
-		if cap := net.caps[l]; cap > 0 && cap < 1e15 {
+		if cap := net.widest[l]; len(rates) > 0 && cap > 0 && cap < 1e15 {
 			load.Peak = slices.Max(rates) / cap
 		}
 		r.Links = append(r.Links, load)

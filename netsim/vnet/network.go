@@ -3,6 +3,7 @@ package vnet
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -30,6 +31,7 @@ type Network struct {
 
 	caps    []float64 // capacity of each link
 	scale   []float64 // factor on each link's capacity, from faults
+	widest  []float64 // highest capacity that each link has had
 	blocked []int     // number of faults that block the link
 	traffic traffic
 }
@@ -160,6 +162,7 @@ func newNetwork(t *Topology, width swarm.Time) *Network {
 		net.caps[l] /= 1 + float64(t.Scenario.Network.Overhead)
 		net.solver.setCap(int32(l), net.caps[l])
 	}
+	net.widest = slices.Clone(net.caps)
 	net.dead = make([]bool, n)
 	net.traffic = newTraffic(t, len(net.caps))
 	return net
@@ -238,6 +241,7 @@ func (net *Network) linksToZone(links []int32, src, dst int32) []int32 {
 // ScaleLink multiplies the capacity of a link by a factor, from the next window on.
 func (net *Network) ScaleLink(l int32, by float64) {
 	net.scale[l] *= by
+	net.widest[l] = max(net.widest[l], net.Capacity(l))
 	net.updateCapacity(l)
 }
 
@@ -476,12 +480,16 @@ func (net *Network) emit(e Event) {
 
 // stopFlow ends a flow early. The bytes of its current part count as wasted, except those that the
 // receiver keeps. The parameter lost is how many more bytes may have left the sender without
-// arriving; they count as wasted too.
+// arriving; they count as wasted too. They lay in buffers and took no time on a link, so they are
+// part of the totals but not of a link's load.
 func (net *Network) stopFlow(i int32, lost int64) {
-	moved := min(net.movedBytes(i)+lost, net.flows[i].Size-net.flows[i].sent)
+	moved := net.movedBytes(i)
 	if moved > 0 {
 		net.traffic.add(net, i, moved)
 	}
+	lost = min(lost, net.flows[i].Size-net.flows[i].sent-moved)
+	net.traffic.count(net, i, lost)
+	moved += lost
 	if fl := &net.flows[i]; fl.Src != OriginNode {
 		moved += fl.sent - fl.from
 		moved -= net.keepBlocks(fl, fl.from+moved)

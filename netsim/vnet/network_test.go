@@ -1,10 +1,12 @@
 package vnet
 
 import (
+	"math"
 	"testing"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/netsim/report"
 	"github.com/meshd-project/meshd/netsim/spec"
 )
 
@@ -138,5 +140,33 @@ func TestFlowWaitsForSenderWithLess(t *testing.T) {
 	fl := Flow{Size: 10, PartSize: 10, Flags: FlagArriving, ready: 3, sent: 5, from: 5}
 	if n := fl.nextStretch(); n != 0 {
 		t.Errorf("it moves %d bytes", n)
+	}
+}
+
+func TestNoLinkIsLoadedAboveItsCapacity(t *testing.T) {
+	const size = 8 << 20
+	top := NewTopology(parse(t, "zones: [{name: a, hosts: 1, in: 1MB/s}]\norigin: {zone: \"\"}\nlayers: [{size: 64MiB}]"))
+	for _, tt := range []struct {
+		name   string
+		change func(*Network)
+	}{
+		{"a closed connection loses its buffers", func(net *Network) {
+			net.commands.Put(Command{At: swarm.Time(time.Second), Op: StopFlow, Key: 1, Flow: Flow{Src: OriginNode, Size: 500_000}})
+		}},
+		{"a fault widens the link", func(net *Network) { net.ScaleLink(net.PipeIn(0), 2) }},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			net := newNetwork(top, swarm.Time(top.windowWidth()))
+			net.commands.Put(Command{Key: 1, Flow: Flow{Src: OriginNode, PartSize: size, Size: size, MaxRate: 1e12}})
+			tt.change(net)
+			for w := int64(0); net.now < swarm.Time(5*time.Second); w++ {
+				net.run(w)
+			}
+			var r report.Result
+			net.fillSeries(&r)
+			if l := r.Links[0]; l.Name != "into a" || math.Abs(l.Peak-1) > 0.001 {
+				t.Errorf("the full link %q has a peak of %.3f, want 1", l.Name, l.Peak)
+			}
+		})
 	}
 }

@@ -38,22 +38,24 @@ func newTraffic(t *Topology, links int) traffic {
 	return l
 }
 
-// add counts n bytes that flow i moved since its current part began.
+// add counts n bytes that flow i moved in its current stretch, in the totals and over time.
 func (l *traffic) add(net *Network, i int32, n int64) {
+	l.count(net, i, n)
+	l.draw(net, i, float64(n)-net.progress[i].drawn)
+	fl := &net.flows[i]
+	source := fl.source(net.topo)
+	l.bySource[source] = addEvenly(l.bySource[source], fl.began, net.now, float64(n))
+}
+
+// count adds n bytes of flow i to the totals.
+func (l *traffic) count(net *Network, i int32, n int64) {
 	l.total += n
-	source := SourceZone
 	fl, over := &net.flows[i], &net.solver.flows[i]
 	for _, k := range over.links[:over.n] {
 		l.links[k] += n
 	}
-	l.draw(net, i, float64(n)-net.progress[i].drawn)
-	to := net.topo.Nodes[fl.Dst].Zone
-	switch {
-	case fl.Src == OriginNode:
-		source = SourceOrigin
+	if fl.Src == OriginNode {
 		l.origin += n
-	case net.topo.Nodes[fl.Src].Zone != to:
-		source = SourceOtherZone
 	}
 	if fl.via == noForwarder {
 		l.addHop(net.topo, fl.Src, fl.Dst, n)
@@ -61,7 +63,17 @@ func (l *traffic) add(net *Network, i int32, n int64) {
 		l.addHop(net.topo, fl.Src, fl.via, n)
 		l.addHop(net.topo, fl.via, fl.Dst, n)
 	}
-	l.bySource[source] = addEvenly(l.bySource[source], fl.began, net.now, float64(n))
+}
+
+// source returns SourceOrigin, SourceZone or SourceOtherZone.
+func (fl *Flow) source(t *Topology) int {
+	switch {
+	case fl.Src == OriginNode:
+		return SourceOrigin
+	case t.Nodes[fl.Src].Zone != t.Nodes[fl.Dst].Zone:
+		return SourceOtherZone
+	}
+	return SourceZone
 }
 
 // addHop counts n bytes that went straight from src to dst.
