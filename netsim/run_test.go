@@ -260,7 +260,7 @@ func TestUnknownSystemIsRefused(t *testing.T) {
 func TestTableAndPlot(t *testing.T) {
 	r := mustRun(t, "zones: [{name: a, hosts: 3, seeds: 1}]\nlayers: [{size: 16MiB}]", Options{})
 	var b bytes.Buffer
-	if err := report.WriteTable(&b, r); err != nil || !strings.Contains(b.String(), "last/bound") {
+	if err := report.WriteTable(&b, r); err != nil || !strings.Contains(b.String(), "longest/bound") {
 		t.Errorf("table %q, error %v", b.String(), err)
 	}
 	if err := report.Plot(t.TempDir(), r); err != nil {

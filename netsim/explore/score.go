@@ -11,7 +11,7 @@ import (
 type Score struct {
 	Fleets     int
 	Copies     float64 // mean number of copies that the registry sent
-	OverDirect float64 // mean of the last host's time over that of a direct pull
+	OverDirect float64 // mean of the longest pull's time over that without meshd
 	Late       int     // number of fleets with a late zone
 }
 

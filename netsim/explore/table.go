@@ -38,7 +38,7 @@ func WriteTable(w io.Writer, verdicts []Verdict) error {
 	for _, p := range promises {
 		fmt.Fprint(t, p.heading(), "\t")
 	}
-	fmt.Fprintln(t, "conflict\tmost copies\tlast/direct\tworst\tlast/bound\tmean copies\tmean time\tlate zone\t")
+	fmt.Fprintln(t, "conflict\tmost copies\tlongest/direct\tworst\tlongest/bound\tmean copies\tmean time\tlate zone\t")
 	for _, name := range Families() {
 		writeRow(t, name, only(verdicts, func(v Verdict) bool { return v.Family == name }))
 	}
@@ -62,7 +62,7 @@ func (p Promise) heading() string {
 }
 
 // writeRow writes how many verdicts break each promise, the most copies from the registry where the
-// promises do not conflict, how long the last host took, and the score.
+// promises do not conflict, how long the longest pull took, and the score.
 func writeRow(t io.Writer, name string, verdicts []Verdict) {
 	if len(verdicts) == 0 {
 		return

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/meshd-project/meshd/internal/safetext"
@@ -33,16 +34,16 @@ type Pair struct {
 // pulls. "most" is the run in which the registry sent most.
 func WriteSystems(w io.Writer, pairs ...Pair) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "scenario\tsystem\truns\tbound s\tlast s\tlast/bound\tfirst byte s\tCPU s\tCPU s/GiB\torigin\tmost\tinto a zone\tcrossed\tfailed\tbusy\t")
+	fmt.Fprintln(t, "scenario\tsystem\truns\tbound s\tlongest s\tlongest/bound\tlast done s\tfirst byte s\tCPU s\tCPU s/GiB\torigin\tmost\tinto a zone\tcrossed\tfailed\tbusy\t")
 	for _, p := range pairs {
 		s := p.Simulated
-		safetext.Fprintf(t, "%s\t%s\t\t%.2f\t%.2f\t%.3f\t%.2f\t\t\t%.3f\t\t%.3f\t%.3f\t%d\t\t\n",
-			s.Scenario, "simulator", s.BoundS, s.LastS, s.LastOverBound, s.FirstByteS, s.OriginCopies, s.ZoneCopiesMax,
+		safetext.Fprintf(t, "%s\t%s\t\t%.2f\t%.2f\t%.3f\t%.2f\t%.2f\t\t\t%.3f\t\t%.3f\t%.3f\t%d\t\t\n",
+			s.Scenario, "simulator", s.BoundS, s.LastS, s.LastOverBound, s.EndS, s.FirstByteS, s.OriginCopies, s.ZoneCopiesMax,
 			s.CrossedCopies, s.Failed)
 		for _, r := range []*Result{p.Measured, p.Chain, p.Proxies, p.Direct} {
 			if r != nil {
-				safetext.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.3f\t%.2f\t%.1f\t%.1f\t%.3f\t%.3f\t%.3f\t%.3f\t%d\t%.0f %%\t\n",
-					r.Scenario, r.System, r.Runs, r.BoundS, r.LastS, r.LastOverBound, r.FirstByteS, r.CPUS, r.CPUPerGiB,
+				safetext.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.3f\t%.2f\t%.2f\t%.1f\t%.1f\t%.3f\t%.3f\t%.3f\t%.3f\t%d\t%.0f %%\t\n",
+					r.Scenario, r.System, r.Runs, r.BoundS, r.LastS, r.LastOverBound, r.EndS, r.FirstByteS, r.CPUS, r.CPUPerGiB,
 					r.OriginCopies, r.OriginCopiesMost, r.ZoneCopiesMax, r.CrossedCopies, r.Failed, 100*r.CPUBusy)
 			}
 		}
@@ -77,6 +78,9 @@ func (p *Pair) figures() []figure {
 	return all
 }
 
+// heading returns the figure's name in a table. JSON calls the longest pull "last".
+func (f *figure) heading() string { return strings.Replace(f.name, "last", "longest", 1) }
+
 // diff returns how much larger the simulator's number is than the lab's, as a share of the lab's
 // if relative is set.
 func (f *figure) diff() float64 {
@@ -100,8 +104,8 @@ func (f *figure) error() string {
 	return text
 }
 
-// Apart returns the names of the figures in which simulator and lab differ too much: the last
-// host's time by more than 15 %, copies by more than 0.03, or the number of failed hosts.
+// Apart returns the names of the figures in which simulator and lab differ too much: the longest
+// pull by more than 15 %, copies by more than 0.03, or the number of failed hosts.
 func (p *Pair) Apart() []string {
 	var names []string
 	for _, f := range p.figures() {
@@ -120,7 +124,7 @@ func WriteComparison(w io.Writer, pairs ...Pair) error {
 	for _, p := range pairs {
 		name := p.Measured.Scenario
 		for _, f := range p.figures() {
-			safetext.Fprintf(t, "%s\t%s\t%.3f\t%.3f\t%s\n", name, f.name, f.sim, f.lab, f.error())
+			safetext.Fprintf(t, "%s\t%s\t%.3f\t%.3f\t%s\n", name, f.heading(), f.sim, f.lab, f.error())
 			name = ""
 		}
 		wire := 0.0

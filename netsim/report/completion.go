@@ -4,6 +4,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/plotter"
@@ -11,26 +12,22 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// If the last host takes more than farApart times the bound, the time axis is logarithmic. Such an
+// If the longest pull takes more than farApart times the bound, the time axis is logarithmic. Such an
 // axis cannot begin at 0, so it begins at firstSecond or later.
 const (
 	farApart    = 8
 	firstSecond = 1e-3
 )
 
-// completionPicture draws the share of the hosts that have finished, over time, and the bound. names
+// completionPicture draws the share of the hosts that have finished, over the time of their own pulls,
+// and the bound. If some host began late, a chart over the time of the whole rollout comes first. names
 // has a name for each result.
 func completionPicture(about string, names []string, results []*Result) picture {
-	chart := newChart("seconds since the host began to pull", "")
-	chart.Y.Max = 102
-	chart.Y.Tick.Marker = ticks(5, " %")
+	chart := completionChart("seconds since the host began its own pull", results, func(r *Result) []float64 { return r.Curve })
 	var entries []legendEntry
 	var unnamed legendEntry // for all runs that have no style of their own
 	for i, r := range results {
 		style, own := lineStyle(i)
-		if len(r.Curve) > 0 {
-			chart.Add(&plotter.Line{XYs: completionCurve(r), LineStyle: style})
-		}
 		name := names[i]
 		if r.Failed > 0 {
 			name += fmt.Sprintf(" (failed hosts: %d)", r.Failed)
@@ -48,18 +45,44 @@ func completionPicture(about string, names []string, results []*Result) picture 
 	if bound := results[0].BoundS; results[len(results)-1].Scenario == results[0].Scenario {
 		style := draw.LineStyle{Color: grey, Width: 1, Dashes: []vg.Length{4, 3}}
 		chart.Add(&plotter.Line{XYs: plotter.XYs{{X: bound, Y: 0}, {X: bound, Y: 100}}, LineStyle: style})
-		entries = append(entries, legendEntry{"least time for the last host", style})
+		entries = append(entries, legendEntry{"least time for the longest pull", style})
 	}
 	setTimeAxis(&chart.X, results)
-	p := append(newPicture("Hosts that have the image", about), band{4 * vg.Inch, chart.Draw}, space(12))
+	p := newPicture("Hosts that have the image", about)
+	if slices.ContainsFunc(results, (*Result).hasLateArrival) {
+		rollout := completionChart("seconds since the rollout began", results, func(r *Result) []float64 { return r.Ends })
+		rollout.X.Max *= 1.04
+		p = append(p, band{3 * vg.Inch, rollout.Draw}, space(12))
+	}
+	p = append(p, band{4 * vg.Inch, chart.Draw}, space(12))
 	return append(p, legend(entries)...)
 }
 
+// hasLateArrival reports whether some host began to pull after the start of the scenario.
+func (r *Result) hasLateArrival() bool {
+	return slices.ContainsFunc(r.Hosts, func(h HostTime) bool { return h.Arrival > 0 })
+}
+
+// completionChart returns a chart with a curve for each result. times returns the sorted times at which
+// its hosts finished, and label says from when they count.
+func completionChart(label string, results []*Result, times func(*Result) []float64) *plot.Plot {
+	chart := newChart(label, "")
+	chart.Y.Max = 102
+	chart.Y.Tick.Marker = ticks(5, " %")
+	for i, r := range results {
+		if points := completionCurve(times(r), r.Completed+r.Failed); len(points) > 0 {
+			style, _ := lineStyle(i)
+			chart.Add(&plotter.Line{XYs: points, LineStyle: style})
+		}
+	}
+	return chart
+}
+
 // completionCurve returns a step for each host that has finished, in per cent of all hosts.
-func completionCurve(r *Result) plotter.XYs {
+func completionCurve(times []float64, hosts int) plotter.XYs {
 	var points plotter.XYs
-	step := 100 / float64(max(r.Completed+r.Failed, 1))
-	for k, t := range r.Curve {
+	step := 100 / float64(max(hosts, 1))
+	for k, t := range times {
 		t = max(t, firstSecond)
 		points = append(points, plotter.XY{X: t, Y: float64(k) * step}, plotter.XY{X: t, Y: float64(k+1) * step})
 	}

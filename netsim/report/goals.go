@@ -18,7 +18,7 @@ import (
 // Figures are compared as the table shows them: rounded to three decimals, seconds and per cent to
 // two. So "origin_copies: 1.000" is missed from 1.0005 on.
 type Goals struct {
-	// LastOverBound is how long the last judged host may take, as a multiple of the bound
+	// LastOverBound is how long the longest pull of a judged host may take, as a multiple of the bound
 	// (Result.BoundS). LastOverBoundPlus is how much longer than the bound it may take.
 	LastOverBound     float64           `check:"positive"`
 	LastOverBoundPlus quantity.Duration `check:"positive"`
@@ -135,7 +135,7 @@ type Scored struct {
 // rivals names the columns of Scored.Rivals, if there are any.
 func WriteGoals(w io.Writer, rivals []string, rows ...Scored) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprint(t, "scenario\tnodes\tbound s\tmedian\tp99\tlast\tlast/bound\tlongest wait\torigin\tinto a zone\tcrossed\tdup\tfailed\twrong\tcontrol\twall s\t")
+	fmt.Fprint(t, "scenario\tnodes\tbound s\tmedian\tp99\tlongest\tlongest/bound\tlongest wait\torigin\tinto a zone\tcrossed\tdup\tfailed\twrong\tcontrol\twall s\t")
 	for _, name := range rivals {
 		safetext.Fprintf(t, "%s\torigin\t", name)
 	}

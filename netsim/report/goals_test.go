@@ -65,7 +65,7 @@ func TestWriteGoals(t *testing.T) {
 		lines = append(lines, strings.Fields(line))
 	}
 	for i, want := range []string{
-		"scenario nodes bound s median p99 last last/bound longest wait origin into a zone crossed dup failed wrong control wall s direct origin tree origin",
+		"scenario nodes bound s median p99 longest longest/bound longest wait origin into a zone crossed dup failed wrong control wall s direct origin tree origin",
 		"reached 0 0.00 0.00 0.00 0.00 1.200 0.00 s 1.000 <= 1.000 0.000 0.000 0.00% 0 0 0.00% 0.0 20.00 20.00 - -",
 		"missed 0 0.00 0.00 0.00 0.00 1.200 > 1.100 ! 0.00 s 0.000 0.000 0.000 0.00% 0 0 0.00% 0.0 - - - -",
 		"missed: stopped at 0s: nobody knows",

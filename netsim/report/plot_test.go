@@ -109,3 +109,27 @@ func checkTexts(t *testing.T, p picture) {
 		boxes = append(boxes, box)
 	}
 }
+
+func TestCompletionShowsTheWholeRolloutIfHostsBeginLate(t *testing.T) {
+	for r, want := range map[*Result]bool{staggered(): true, thinAndFast: false} {
+		texts := textsOf(completionPicture("", []string{""}, []*Result{r}))
+		if got := slices.Contains(texts, "seconds since the rollout began"); got != want {
+			t.Errorf("%s has the texts %q", r.Scenario, texts)
+		}
+		if want && !slices.Contains(texts, "60") {
+			t.Errorf("no axis reaches the last host: %q", texts)
+		}
+	}
+}
+
+func textsOf(p picture) []string {
+	var canvas recorder.Canvas
+	p.draw(draw.NewCanvas(&canvas, pictureWidth, p.height()))
+	var texts []string
+	for _, action := range canvas.Actions {
+		if text, ok := action.(*recorder.FillString); ok {
+			texts = append(texts, text.String)
+		}
+	}
+	return texts
+}

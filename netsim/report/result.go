@@ -20,7 +20,7 @@ type Result struct {
 
 	MedianS float64 `json:"median_s"`
 	P99S    float64 `json:"p99_s"`
-	LastS   float64 `json:"last_s"`
+	LastS   float64 `json:"last_s"` // the longest pull of a host; see also EndS
 	// MedianOverBound is MedianS / BoundS, and so on.
 	MedianOverBound float64 `json:"median_over_bound"`
 	P99OverBound    float64 `json:"p99_over_bound"`
@@ -83,7 +83,8 @@ type Result struct {
 	Caption Caption `json:"-"`
 
 	Hosts  []HostTime           `json:"-"` // see WriteHosts
-	Curve  []float64            `json:"-"` // sorted completion times of judged hosts, in seconds
+	Curve  []float64            `json:"-"` // sorted seconds that the pulls of judged hosts took
+	Ends   []float64            `json:"-"` // the same from the start of the scenario
 	Series map[string][]float64 `json:"-"` // bytes per second by source, with one value for each BinS
 	Pipes  map[string][]float64 `json:"-"` // the same for each shared link
 	// Between has the bytes from each zone to each zone, in the order of the scenario. Its last row
@@ -126,7 +127,8 @@ type ZoneTime struct {
 	Zone    string  `json:"zone"`
 	Hosts   int     `json:"hosts"`
 	MedianS float64 `json:"median_s"`
-	LastS   float64 `json:"last_s"`
+	LastS   float64 `json:"last_s"` // the longest pull of a host
+	EndS    float64 `json:"end_s"`  // when the last host finished, from the start of the scenario
 }
 
 // HostTime is how the pull of one host went, with times in seconds.
@@ -136,7 +138,7 @@ type HostTime struct {
 	State                string  // "done", "failed" or "killed"
 }
 
-// Bound is the least time that the last host needs with any system, and what sets it.
+// Bound is the least time that the longest pull takes with any system, and what sets it.
 type Bound struct {
 	Time time.Duration
 	By   string // "origin", "host", "swarm", "pipe into ZONE", "pipe out of ZONE", "pipes out"
@@ -159,7 +161,9 @@ type Outcome struct {
 // ones took.
 func SetOutcomes(r *Result, outcomes []Outcome) {
 	var took, first []float64
+	var ends []float64
 	byZone := map[string][]float64{}
+	zoneEnds := map[string]float64{}
 	for _, o := range outcomes {
 		host := HostTime{Name: o.Name, Zone: o.Zone, Arrival: o.Arrival.Seconds(), State: "failed"}
 		if o.Done {
@@ -194,7 +198,8 @@ func SetOutcomes(r *Result, outcomes []Outcome) {
 			r.Completed++
 			took, first = append(took, o.Took.Seconds()), append(first, o.First.Seconds())
 			byZone[o.Zone] = append(byZone[o.Zone], o.Took.Seconds())
-			r.EndS = max(r.EndS, o.End.Seconds())
+			ends = append(ends, o.End.Seconds())
+			zoneEnds[o.Zone] = max(zoneEnds[o.Zone], o.End.Seconds())
 		}
 	}
 	for i := range r.ZoneTimes {
@@ -202,10 +207,14 @@ func SetOutcomes(r *Result, outcomes []Outcome) {
 		times := byZone[z.Zone]
 		slices.Sort(times)
 		z.Hosts, z.MedianS, z.LastS = len(times), quantile(times, 0.5), quantile(times, 1)
+		z.EndS = zoneEnds[z.Zone]
 	}
 	slices.Sort(took)
 	slices.Sort(first)
+	slices.Sort(ends)
 	r.Curve = took
+	r.Ends = ends
+	r.EndS = quantile(ends, 1)
 	r.MedianS, r.P99S, r.LastS = quantile(took, 0.5), quantile(took, 0.99), quantile(took, 1)
 	r.FirstByteS, r.FirstByteP99S = quantile(first, 0.5), quantile(first, 0.99)
 }

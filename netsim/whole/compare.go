@@ -40,7 +40,7 @@ func (c *comparison) missed() []report.Score { return c.goals.Missed(&c.whole.Re
 // writeTable writes two lines for each run, followed by failed pulls and missed goals.
 func writeTable(w io.Writer, runs []*comparison) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "scenario\trun by\tnodes\tdone\tfailed\torigin\tinto a zone\tmedian\tlast\tpartners\tmost\tconnections\twall s\t")
+	fmt.Fprintln(t, "scenario\trun by\tnodes\tdone\tfailed\torigin\tinto a zone\tmedian\tlongest\tpartners\tmost\tconnections\twall s\t")
 	var notes strings.Builder
 	for _, c := range runs {
 		writeRow(t, &c.whole.Result, "whole nodes", fmt.Sprint(c.whole.MostConnections))
