@@ -7,6 +7,7 @@
 //
 //	plot.go         decides which pictures a run gets
 //	completion.go   draws how many hosts are done over time
+//	sweep.go        draws the results of a sweep against the swept value
 //	traffic.go      draws the traffic over time, with a chart for each source or link
 //	chart.go        has the type, colours and axes of all charts
 //	picture.go      puts headings, charts and a legend below each other, and writes the files

@@ -54,6 +54,27 @@ func PlotRuns(dir string, results ...*Result) error {
 	return completionPicture(about, names, results).save(filepath.Join(dir, "completion"))
 }
 
+// PlotSweep draws the results of a sweep against the swept value, as sweep.svg and .png in a directory.
+// The runs of a group differ only in their seed, and give one point. It draws nothing unless the
+// groups have at least two values of the same field.
+func PlotSweep(dir string, groups ...[]*Result) error {
+	values := map[string]bool{}
+	for _, g := range groups {
+		swept := g[0].Caption.Swept
+		if swept.Field != groups[0][0].Caption.Swept.Field {
+			return nil
+		}
+		values[swept.Value] = true
+	}
+	if len(values) < 2 {
+		return nil
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return fmt.Errorf("plot: %w", err)
+	}
+	return sweepPicture(groups).save(filepath.Join(dir, "sweep"))
+}
+
 func (c Caption) text() string {
 	if c.Variant == "" {
 		return c.Scenario

@@ -32,7 +32,7 @@ func TestPlotUnusualRuns(t *testing.T) {
 
 // thinAndFast is a run in which the registry sends a burst, and a thin link is full for a while.
 var thinAndFast = &Result{
-	Scenario: "sites zones[1].in=8Mbit/s", System: "meshd", Caption: Caption{"sites", "link into site: 8 Mbit/s"},
+	Scenario: "sites zones[1].in=8Mbit/s", System: "meshd", Caption: Caption{Scenario: "sites", Variant: "link into site: 8 Mbit/s"},
 	BoundS: 1, Completed: 2, Curve: []float64{0.5, 1.5},
 	Series: map[string][]float64{"origin": {500e6}, "other_zone": {1e6, 1e6}},
 	Pipes:  map[string][]float64{"origin": {500e6}, "into site": {1e6, 1e6, 0.5e6}},

@@ -96,6 +96,14 @@ type Result struct {
 type Caption struct {
 	Scenario string // the name in the scenario file
 	Variant  string // what tells the run apart from the others of that file: "link into site: 50 Mbit/s"
+	Swept    Swept
+}
+
+// Swept is the place of a run in the picture of its sweep. It is empty if the file has no sweep.
+type Swept struct {
+	Field  string // the field on the horizontal axis: "link into site"
+	Value  string // "50 Mbit/s"
+	Others string // the rest of the variant; runs with the same rest form a line
 }
 
 // With returns the caption with more words in its variant.

@@ -14,8 +14,9 @@ import (
 
 // variant is what tells a run apart from the other runs of its file.
 type variant struct {
-	suffix string // of the run's name: " zones[1].in=50Mbit/s"
-	words  string // "link into site: 50 Mbit/s"
+	suffix string       // of the run's name: " zones[1].in=50Mbit/s"
+	words  string       // "link into site: 50 Mbit/s"
+	swept  report.Swept // the same words, divided for the picture of a sweep
 }
 
 // addVariant adds something that tells the run apart to its name and to its caption.
@@ -23,6 +24,14 @@ func (s *Scenario) addVariant(v variant) {
 	s.Name += v.suffix
 	s.variant.suffix += v.suffix
 	s.variant.words = report.Caption{Variant: s.variant.words}.With(v.words).Variant
+	s.variant.swept.Others = report.Caption{Variant: s.variant.swept.Others}.With(v.words).Variant
+}
+
+// addAxisVariant is like addVariant, for the field against which the picture of a sweep shows results.
+func (s *Scenario) addAxisVariant(v variant) {
+	v.swept.Others = s.variant.swept.Others
+	s.addVariant(v)
+	s.variant.swept = v.swept
 }
 
 // Caption returns the name of the run in words, for pictures.
@@ -31,7 +40,7 @@ func (s *Scenario) Caption() report.Caption {
 	if !ok { // a program has renamed the run
 		return report.Caption{Scenario: s.Name}
 	}
-	return report.Caption{Scenario: name, Variant: s.variant.words}
+	return report.Caption{Scenario: name, Variant: s.variant.words, Swept: s.variant.swept}
 }
 
 // fieldWords has the words for fields whose names do not say enough. # stands for the name or number of
@@ -85,9 +94,11 @@ func sweptVariant(root *yaml.Node, field, value string) variant {
 	if !known {
 		words = punctuation.Replace(strings.Replace(pattern, "[]", " #", 1))
 	}
+	swept := report.Swept{Field: strings.Replace(words, "#", entry, 1), Value: numberAndUnit.ReplaceAllString(value, "$1 $2")}
 	return variant{
 		suffix: fmt.Sprintf(" %s=%s", field, value),
-		words:  strings.Replace(words, "#", entry, 1) + ": " + numberAndUnit.ReplaceAllString(value, "$1 $2"),
+		words:  swept.Field + ": " + swept.Value,
+		swept:  swept,
 	}
 }
 

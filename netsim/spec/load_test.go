@@ -195,6 +195,20 @@ func TestCaptionSaysInWordsWhatASweepHasSet(t *testing.T) {
 	}
 }
 
+func TestSweepWithTheMostValuesIsTheAxis(t *testing.T) {
+	runs, err := ExpandText("s.yaml", []byte(`name: x
+zones: [{name: a, hosts: 1}]
+layers: [{size: 1MB}]
+sweep: [{field: seed, values: [1, 2]}, {field: wan.rtt, values: [9ms, 20ms, 1s]}, {field: pull.parallel, values: [3]}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := runs[0].Caption().Swept
+	if got.Field != "round trip between zones" || got.Value != "9 ms" || got.Others != "random seed: 1, layers at a time: 3" {
+		t.Errorf("got %+v", got)
+	}
+}
+
 // A field in the "with" of a sweep changes along with the swept field, but is not part of the
 // run's name.
 func TestSweepChangesOtherFields(t *testing.T) {

@@ -44,6 +44,7 @@ type expansion struct {
 	whole  *Scenario        // as the file has it
 	root   *yaml.Node       // of the file, without the sweeps
 	counts []map[string]int // how often each sweep has each value
+	axis   int              // the first sweep with the most different values; pictures show results against it
 }
 
 func newExpansion(whole *Scenario, root *yaml.Node) expansion {
@@ -59,6 +60,9 @@ func newExpansion(whole *Scenario, root *yaml.Node) expansion {
 			counts[value]++
 		}
 		e.counts = append(e.counts, counts)
+		if len(counts) > len(e.counts[e.axis]) {
+			e.axis = len(e.counts) - 1
+		}
 	}
 	return e
 }
@@ -67,7 +71,11 @@ func newExpansion(whole *Scenario, root *yaml.Node) expansion {
 func (e expansion) run(set []int) (*Scenario, error) {
 	root := clone(e.root, map[*yaml.Node]*yaml.Node{})
 	var variants []variant
+	var axis int // index in variants
 	for i, v := range set {
+		if i == e.axis {
+			axis = len(variants)
+		}
 		sw := e.whole.Sweep[i]
 		if err := e.whole.assign(root, fmt.Sprintf("sweep[%d]", i), sw.Field, sw.Values, v); err != nil {
 			return nil, err
@@ -88,8 +96,12 @@ func (e expansion) run(set []int) (*Scenario, error) {
 	}
 	s.Sweep = e.whole.Sweep
 	s.lines["sweep"] = e.whole.lines["sweep"]
-	for _, v := range variants {
-		s.addVariant(v)
+	for i, v := range variants {
+		if i == axis {
+			s.addAxisVariant(v)
+		} else {
+			s.addVariant(v)
+		}
 		s.size += len(v.suffix)
 	}
 	return s, nil

@@ -24,7 +24,7 @@ type runCommand struct {
 	engineFlags
 	System string `default:"meshd" placeholder:"NAME" help:"System to simulate: meshd, or a rival (direct, cdn, random-swarm, tree)."`
 	JSON   bool   `name:"json" help:"Print each result as a JSON object."`
-	Plot   string `placeholder:"DIR" help:"Write plots of completion times, sources and links to this directory, as SVG and PNG."`
+	Plot   string `placeholder:"DIR" help:"Write plots of completion times, sources and links to this directory, as SVG and PNG. A sweep also gets a plot of its results against the swept value."`
 	Seeds  int    `default:"1" placeholder:"N" help:"Run each scenario with this many consecutive random seeds, and print the median, minimum and maximum."`
 	CSV    string `name:"csv" placeholder:"FILE" help:"Write each host's completion time to this CSV file."`
 
@@ -100,18 +100,24 @@ func (c *runCommand) runAll(ctx context.Context, std cli.Streams, runs []*spec.S
 	return errors.Join(append(errs, c.printRuns(std, groups))...)
 }
 
-// plotSweeps draws the runs of each sweep into one picture.
+// plotSweeps draws the pictures that compare the runs of each sweep.
 func plotSweeps(dir string, groups [][]*report.Result) error {
-	sweeps := map[string][]*report.Result{}
+	sweeps := map[string][][]*report.Result{}
 	for _, g := range groups {
 		name, _, _ := strings.Cut(g[0].Scenario, " ")
-		sweeps[name] = append(sweeps[name], g[0])
+		sweeps[name] = append(sweeps[name], g)
 	}
 	var errs []error
-	for name, results := range sweeps {
-		if len(results) > 1 {
-			errs = append(errs, report.PlotRuns(filepath.Join(dir, fileName(name)), results...))
+	for name, sweep := range sweeps {
+		if len(sweep) < 2 {
+			continue
 		}
+		var first []*report.Result // of each group
+		for _, g := range sweep {
+			first = append(first, g[0])
+		}
+		folder := filepath.Join(dir, fileName(name))
+		errs = append(errs, report.PlotRuns(folder, first...), report.PlotSweep(folder, sweep...))
 	}
 	return errors.Join(errs...)
 }
