@@ -248,6 +248,19 @@ func TestTotals(t *testing.T) {
 	}
 }
 
+func TestTotalsDoNotRestoreWhatTheyHaveSaved(t *testing.T) {
+	now := time.Unix(1_000_000*hour, 0)
+	for _, atStart := range []string{"", "{", "null"} {
+		var totals Totals
+		totals.add(now, Total{Pulls: 1})
+		totals.Restore([]byte(atStart))
+		totals.Restore(totals.Text())
+		if got := totals.Last(Keep, now).Pulls; got != 1 {
+			t.Errorf("with the file %q at the start: %d pulls, want 1", atStart, got)
+		}
+	}
+}
+
 // A client that has all layers asks only for the tag. That pull is listed too.
 func TestPullFromARecordIsUnchecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

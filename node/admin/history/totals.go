@@ -105,18 +105,19 @@ func (t *Totals) Text() []byte {
 	return text
 }
 
-// Restore sets the totals to those of an earlier run. Text that is not valid changes nothing.
+// Restore adds the totals of earlier processes. Text that is not valid adds nothing. Only the first
+// call counts: when the node restarts within the process, the text has what t has already.
 func (t *Totals) Restore(text []byte) {
-	var hours map[int64]Total
-	if json.Unmarshal(text, &hours) != nil {
-		return
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.restored { // the node restarts within the process
+	if t.restored {
 		return
 	}
 	t.restored = true
+	var hours map[int64]Total
+	if json.Unmarshal(text, &hours) != nil || hours == nil {
+		return
+	}
 	for at, n := range t.hours {
 		n.Add(hours[at])
 		hours[at] = n
