@@ -13,7 +13,7 @@ const (
 	saveTagsInterval   = 30 * time.Second
 	savePeersInterval  = 5 * time.Second
 	savePullsInterval  = 5 * time.Second
-	saveTotalsInterval = 10 * time.Minute // the file is written whole, and has up to 70 kB
+	saveTotalsInterval = 10 * time.Minute // the file is written whole, and has up to 140 kB
 )
 
 // saveRegularly calls content at every interval, and a last time when ctx is done, and writes the

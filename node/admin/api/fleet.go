@@ -14,6 +14,7 @@ import (
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/admin/doctor"
 	"github.com/meshd-project/meshd/node/admin/fleet"
+	"github.com/meshd-project/meshd/node/admin/history"
 	"github.com/meshd-project/meshd/node/backend"
 	"github.com/meshd-project/meshd/node/mesh/topology"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -37,6 +38,9 @@ func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 	out := fleet.Answer{
 		Host: a.Config.DisplayName(), Version: a.Config.Version, Zone: a.Zone.Name, Seed: a.Config.Seed, Day: h.Day, Month: h.Month, Trouble: a.troubles(h),
 	}
+	now := time.Now()
+	out.DayByZone = a.History.Totals.ByZone(24*time.Hour, now)
+	out.MonthByZone = a.History.Totals.ByZone(history.Keep, now)
 	if q.Kept {
 		out.Kept = a.keptReports()
 	}
@@ -144,6 +148,7 @@ func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
 	}
 	report := fleet.NewReport(hosts, image)
 	report.IncompleteZones = incomplete
+	report.ZoneBytes = fleet.SumZoneBytes(hosts, incomplete)
 	a.addKept(r, report)
 	return admin.WriteJSON(w, http.StatusOK, Fleet{*report, alone})
 }

@@ -42,6 +42,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	m.mesh(s)
 	m.gauge("meshd_seed_failing_registries", "Registries from which this seed cannot read.", len(c.api.Reads.Failing()))
 	m.bytes(s)
+	m.zoneBytes(s.Zone, history.ZoneBytesOf(s.Status))
 	m.store(s.Store)
 	m.evictions(c.api.Store.Evictions())
 	m.counter("meshd_store_rehashed_bytes_total",
@@ -116,6 +117,15 @@ func (m scrape) bytes(s Status) {
 	m.counter("meshd_duplicate_bytes_total", "Bytes received over the network and not used.", s.DuplicateBytes)
 	m.counter("meshd_prefetched_bytes_total", "Bytes of layers fetched before a client requested them.", s.PrefetchedBytes)
 	m.counter("meshd_prefetched_unused_bytes_total", "Prefetched bytes that the client did not request.", s.PrefetchedUnusedBytes)
+}
+
+// zoneBytes does not call its label zone, because many Prometheus setups give targets that label.
+func (m scrape) zoneBytes(zone string, b history.ZoneBytes) {
+	const entered = "Bytes that this node brought into its zone, from other zones or from registries."
+	m.counter("meshd_zone_entered_bytes_total", entered, b.OtherZone, "mesh_zone", zone, "source", "other_zone")
+	m.counter("meshd_zone_entered_bytes_total", entered, b.Origin, "mesh_zone", zone, "source", "origin")
+	m.counter("meshd_zone_served_bytes_total", "Bytes sent to local clients, with those that were only passed on from a registry.",
+		b.Served, "mesh_zone", zone)
 }
 
 func (m scrape) store(s StoreStatus) {

@@ -107,6 +107,9 @@ type Answer struct {
 	Fates   []Fate        `json:"fates,omitempty"`
 
 	Outdated []Outdated `json:"outdated,omitempty"`
+
+	DayByZone   history.ByZone `json:"day_by_zone,omitempty"`
+	MonthByZone history.ByZone `json:"month_by_zone,omitempty"`
 }
 
 // Share is how much of an image is on a host.

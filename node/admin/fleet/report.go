@@ -50,6 +50,8 @@ type Report struct {
 	Hosts    []Host        `json:"hosts"` // those in trouble first, then by zone and name
 	// IncompleteZones may have further hosts, because none of their nodes has listed them.
 	IncompleteZones []string `json:"incomplete_zones,omitempty"`
+	// ZoneBytes has the zones of Zones, and those that hosts were in earlier.
+	ZoneBytes []ZoneBytes `json:"zone_bytes"`
 }
 
 // Group sums up hosts with the same zone or version.

@@ -4,6 +4,7 @@
 //	             exchange's counters
 //	limits.go    which rate limits that traffic has reached
 //	totals.go    bytes and pulls of each hour of the last 30 days
+//	zonebytes.go the bytes among those that entered the node's zone, and that were served there
 //	pulls.go     the pulls of clients (Pulls), which it learns from their requests
 //	versions.go  which of several pulls from one repository a request belongs to
 //	pull.go      a Pull: where its bytes came from, for whom the client waited, why it failed
@@ -58,6 +59,7 @@ type History struct {
 
 	mu      sync.Mutex
 	steps   [maxSteps]Step  // a step is at its number since 1970 modulo maxSteps
+	zone    string          // that the node is in
 	last    exchange.Status // the last sample
 	samples []sample        // at most rateSamples, the oldest first
 }
@@ -68,10 +70,11 @@ type sample struct {
 	bytes map[digest.Digest]int64 // by name in the store
 }
 
-// Run takes samples of status until ctx is done. The counters in status have to start at 0 before
-// each Run.
-func (h *History) Run(ctx context.Context, status func() exchange.Status) error {
+// Run takes samples of status until ctx is done. The node is in zone for that time. The counters in
+// status have to start at 0 before each Run.
+func (h *History) Run(ctx context.Context, zone string, status func() exchange.Status) error {
 	h.mu.Lock()
+	h.zone = zone
 	h.last, h.samples = exchange.Status{}, nil
 	h.mu.Unlock()
 	for sleep.For(ctx, interval) {
@@ -105,6 +108,7 @@ func (h *History) add(now exchange.Status, at time.Time) {
 		h.count(traffic, at)
 		h.Totals.add(at, Total{Pulled: traffic.ClientBytes, Origin: traffic.BytesIn.Origin})
 	}
+	h.Totals.addZoneBytes(at, h.zone, ZoneBytesOf(now).minus(ZoneBytesOf(h.last)))
 	h.last = now
 	h.samples = append(h.samples[max(0, len(h.samples)+1-rateSamples):], s)
 }

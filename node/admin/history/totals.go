@@ -27,12 +27,26 @@ func (t *Total) Add(o Total) {
 	t.Bypassed += o.Bypassed
 }
 
+// hourly is what Totals keeps of an hour.
+type hourly struct {
+	Total
+	Zones ByZone `json:"zones,omitempty"`
+}
+
+func (h *hourly) add(o hourly) {
+	h.Add(o.Total)
+	if h.Zones == nil {
+		h.Zones = ByZone{}
+	}
+	h.Zones.add(o.Zones)
+}
+
 // Totals has the Total of each hour of the last 30 days. The zero value is empty. All methods may be
 // called from any goroutine.
 type Totals struct {
 	mu    sync.Mutex
-	hours map[int64]Total // by hours since 1970
-	all   Total           // since the start of the process
+	hours map[int64]hourly // by hours since 1970
+	all   Total            // since the start of the process
 
 	restored bool
 }
@@ -42,10 +56,15 @@ const hour = int64(time.Hour / time.Second)
 func (t *Totals) add(now time.Time, n Total) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.addToHour(now.Unix()/hour, hourly{Total: n})
+	t.all.Add(n)
+}
+
+// addToHour adds to an hour. If that hour is new, it drops those that are too old. mu is held.
+func (t *Totals) addToHour(at int64, n hourly) {
 	if t.hours == nil {
-		t.hours = make(map[int64]Total)
+		t.hours = make(map[int64]hourly)
 	}
-	at := now.Unix() / hour
 	if _, ok := t.hours[at]; !ok {
 		for old := range t.hours {
 			if at-old > int64(Keep/time.Hour) {
@@ -54,9 +73,8 @@ func (t *Totals) add(now time.Time, n Total) {
 		}
 	}
 	sum := t.hours[at]
-	sum.Add(n)
+	sum.add(n)
 	t.hours[at] = sum
-	t.all.Add(n)
 }
 
 // addPull counts a pull.
@@ -75,13 +93,15 @@ func (t *Total) addPull(p *Pull) {
 }
 
 // Last returns the total of the last hours, the current one included.
-func (t *Totals) Last(d time.Duration, now time.Time) Total {
+func (t *Totals) Last(d time.Duration, now time.Time) Total { return t.sum(d, now).Total }
+
+func (t *Totals) sum(d time.Duration, now time.Time) hourly {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var sum Total
+	var sum hourly
 	for at, n := range t.hours {
 		if age := now.Unix()/hour - at; age >= 0 && age < int64(d/time.Hour) {
-			sum.Add(n)
+			sum.add(n)
 		}
 	}
 	return sum
@@ -114,12 +134,12 @@ func (t *Totals) Restore(text []byte) {
 		return
 	}
 	t.restored = true
-	var hours map[int64]Total
+	var hours map[int64]hourly
 	if json.Unmarshal(text, &hours) != nil || hours == nil {
 		return
 	}
 	for at, n := range t.hours {
-		n.Add(hours[at])
+		n.add(hours[at])
 		hours[at] = n
 	}
 	t.hours = hours
