@@ -15,6 +15,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/meshd-project/meshd/e2e/harness"
+	"github.com/meshd-project/meshd/node/admin/fleet"
+	"github.com/meshd-project/meshd/node/admin/history"
 	"github.com/meshd-project/meshd/node/admin/page"
 )
 
@@ -61,22 +63,35 @@ func largeMesh(t *testing.T) http.Handler {
 	for _, name := range []string{attack, endless} {
 		images = append(images, map[string]any{"image": name, "bytes": 1, "blobs": 2, "missing": 1, "source": "pull"})
 	}
-	pieces, history := "", []any{}
+	pieces, steps := "", []any{}
 	for i := range 2000 {
 		pieces += string("zzzzzzzzoorzzz...."[(i*i+i/90)%(4+(2000-i)/143)])
 	}
 	for i := range 300 {
 		at := now.Add(-time.Hour).Add(time.Duration(i) * 12 * time.Second)
 		busy := 1 + (i*i/40)%9
-		history = append(history, map[string]any{"start": at, "bytes_in": map[string]int{"disk": busy << 20, "zone": busy << 24, "other_zone": busy << 22, "origin": busy << 21}, "client_bytes": busy << 24, "bytes_out": busy << 25})
+		steps = append(steps, map[string]any{"start": at, "bytes_in": map[string]int{"disk": busy << 20, "zone": busy << 24, "other_zone": busy << 22, "origin": busy << 21}, "client_bytes": busy << 24, "bytes_out": busy << 25})
 	}
 	total := func(n int) map[string]int {
 		return map[string]int{"pulled": n << 40, "origin": n << 34, "pulls": 4000 * n, "failed": n, "slow": 12}
 	}
+	inZone := func(zone string, b history.ZoneBytes) fleet.Host {
+		return fleet.Host{Zone: zone, DayByZone: history.ByZone{zone: b}, MonthByZone: history.ByZone{zone: b.Plus(b)}}
+	}
+	moved := inZone("zone-4"+attack, history.ZoneBytes{Origin: 1 << 30, Served: 1 << 30})
+	moved.Zone = "zone-0"
+	zoneBytes := fleet.SumZoneBytes([]fleet.Host{
+		inZone("zone-0", history.ZoneBytes{OtherZone: 3 << 30, Origin: 1 << 30, Served: 4 << 40}),
+		inZone("zone-1", history.ZoneBytes{Served: 1 << 30}),
+		inZone("zone-2", history.ZoneBytes{Origin: 1 << 30}),
+		inZone("zone-3", history.ZoneBytes{OtherZone: 2 << 30, Served: 1 << 30}),
+		moved,
+	}, []string{"zone-1"})
 	answers := map[string]any{
 		"/v1/fleet": map[string]any{
 			"day": total(2), "month": total(50), "zones": []any{map[string]any{"name": "zone-0", "hosts": 125, "complete": 100}},
-			"image": map[string]any{"name": "team/app", "bytes": 100, "blobs": 3, "complete": 100, "partial": 1},
+			"zone_bytes": zoneBytes,
+			"image":      map[string]any{"name": "team/app", "bytes": 100, "blobs": 3, "complete": 100, "partial": 1},
 			"hosts": []any{
 				map[string]any{"peer_id": "12D3KooW00000041", "host": "node-041", "trouble": []string{"a pull failed 3m ago: " + attack}},
 				map[string]any{"peer_id": "12D3KooW00000042", "host": "node-042", "silent": "speaks another protocol"},
@@ -100,7 +115,7 @@ func largeMesh(t *testing.T) http.Handler {
 			"quarantined": []any{map[string]any{"peer": "12D3KooW00000700", "why": "time-outs"}},
 		},
 		"/v1/peers": peers,
-		"/v1/pulls": map[string]any{"trouble": "a pull failed 3m ago: the registry did not answer in time", "history_step_seconds": 10, "history": history, "pulls": []any{map[string]any{
+		"/v1/pulls": map[string]any{"trouble": "a pull failed 3m ago: the registry did not answer in time", "history_step_seconds": 10, "history": steps, "pulls": []any{map[string]any{
 			"digest": "sha256:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08", "image": "registry.example/team/app-3:v3", "size": 1 << 30, "have": 850 << 20,
 			"share": 0.83, "rate": 110 << 20, "map": pieces, "bytes_in": map[string]int{"zone": 700 << 20, "other_zone": 100 << 20, "origin": 50 << 20},
 		}}},
@@ -137,6 +152,11 @@ func TestPageOfLargeMesh(t *testing.T) {
 		"#past tr:nth-child(3)":       "node-160: 8 min the registry: 20 s",
 		"#fleet div:nth-child(2)":     "Read from registries 32.0 GiB 800 GiB in 30 days",
 		"#fleet div:nth-child(4)":     "node-042 speaks another protocol",
+		"#zone-bytes tr:nth-child(2)": "zone-0 4.0 TiB 4.0 GiB 1.0 GiB 99 % 8.0 GiB 99 %",
+		"#zone-bytes tr:nth-child(3)": "zone-1 not all hosts answered ≥ 1.0 GiB ≥ 0 B ≥ 0 B unknown ≥ 0 B unknown",
+		"#zone-bytes tr:nth-child(4)": "zone-2 0 B 1.0 GiB 1.0 GiB – 2.0 GiB –",
+		"#zone-bytes tr:nth-child(5)": "zone-3 1.0 GiB 2.0 GiB 0 B none 4.0 GiB none",
+		"#zone-bytes tr:nth-child(6)": "former zone 1.0 GiB",
 		"#cache tr:nth-child(2)":      "registry.example/team/app-3:v3", // the largest
 		"#mesh-totals div:last-child": "999 × v1.2.0, 1 × v1.1.0",
 	} {
@@ -149,6 +169,8 @@ func TestPageOfLargeMesh(t *testing.T) {
 	}
 	b.wait(t, `document.title.startsWith("web-1<img") && document.querySelector("h1").textContent.startsWith("meshd on web-1") && document.images.length == 0 && !document.body.textContent.includes("\u202e")`)
 	b.picture(t, "large")
+	b.do(t, chromedp.Evaluate[chromedp.Void](`document.querySelector("#mesh").scrollIntoView()`))
+	b.picture(t, "zones")
 
 	b.do(t, chromedp.SendKeys("#find-image", "app-3\r"))
 	b.wait(t, `document.querySelectorAll("#cache tr").length == 2 && document.querySelector("#rollout").textContent.includes("100 of 4 hosts have all of team/app") && document.querySelector("#rollout").textContent.includes("node-043 40 %")`)
@@ -164,7 +186,7 @@ func TestPageOfLargeMesh(t *testing.T) {
 	// No table has columns that a phone cuts off. That of the distances between zones may be moved.
 	b.do(t, chromedp.Evaluate[chromedp.Void](`document.querySelector("#find").value = ""; document.querySelector("#find").dispatchEvent(new Event("input"))`))
 	b.wait(t, `document.querySelectorAll("#nodes tr").length == 22 && [...document.querySelectorAll(".scroll")].every(e => e.closest("#distances") || e.scrollWidth <= e.clientWidth)`)
-	for _, section := range []string{"pulls", "past", "zones", "nodes", "images"} {
+	for _, section := range []string{"pulls", "past", "zones", "zone-bytes", "nodes", "images"} {
 		b.do(t, chromedp.Evaluate[chromedp.Void](`document.querySelector("#`+section+`").scrollIntoView()`))
 		b.picture(t, "phone-"+section)
 	}

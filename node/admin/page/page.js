@@ -49,7 +49,7 @@ function tiles(id, list) {
 
 const cell = (text, kind) => element("td", { class: kind }, text);
 const headOf = (...titles) => element("tr", {}, ...titles.map((t) => element("th", { class: numbers.has(t) ? "number" : undefined }, t)));
-const numbers = new Set(["Took", "Size", "Nodes", "Seeds", "Gone", "Round trip", "Done"]);
+const numbers = new Set(["Took", "Size", "Nodes", "Seeds", "Gone", "Round trip", "Done", "Served", "Entered", "From registries", "Saved", "Entered in 30 days", "Saved in 30 days"]);
 const whole = new Set(); // tables that show all their rows
 
 // table shows the first rows of a table, and a button for the others. Each cell knows the title of its
@@ -298,7 +298,7 @@ let fleet = new Map(); // what each host says about itself, by peer id
 let lost = []; // hosts that should be members and are none
 
 async function refreshFleet() {
-  const { day, month, hosts, kept = [], incomplete_zones: incomplete } = await ask("/v1/fleet");
+  const { day, month, hosts, kept = [], zone_bytes: zoneBytes = [], incomplete_zones: incomplete } = await ask("/v1/fleet");
   fleet = new Map(hosts.map((h) => [h.peer_id, h]));
   lost = hosts.filter((h) => h.lost);
   const silent = hosts.filter((h) => h.silent && !h.lost);
@@ -309,8 +309,44 @@ async function refreshFleet() {
     ...(silent.length ? [["Did not answer", silent.length, silent.slice(0, 3).map((h) => `${h.host || h.peer_id.slice(-8)} ${h.silent}`).join(", ")]] : []),
     ...(incomplete ? [["Zones that may have more hosts", incomplete.length, incomplete.slice(0, 3).join(", "), "warn"]] : []),
   ]);
+  drawZoneBytes(zoneBytes);
   drawKept(kept, hosts);
   reloadNodes();
+}
+
+/**
+ * @typedef {{served: number, entered: number, origin: number}} Saving
+ * @typedef {{zone: string, hosts: number, incomplete: boolean, day: Saving, month: Saving}} ZoneBytes
+ */
+
+/**
+ * savedText rounds down, so that 100 % means that nothing has entered.
+ * @param {Saving} saving
+ * @returns {string}
+ */
+function savedText({ served, entered }) {
+  if (served <= 0) return "–";
+  if (entered >= served) return "none";
+  return `${Math.floor(100 * (served - entered) / served)} %`;
+}
+
+/**
+ * drawZoneBytes shows the bytes that entered each zone, and the share that meshd saved there.
+ * @param {ZoneBytes[]} zones
+ * @returns {void}
+ */
+function drawZoneBytes(zones) {
+  const head = headOf("Zone", "Served", "Entered", "From registries", "Saved", "Entered in 30 days", "Saved in 30 days");
+  table("zone-bytes", head, zones.map((z) => {
+    /** @type {(n: number) => HTMLElement} */
+    const size = (n) => cell(`${z.incomplete ? "≥ " : ""}${bytes(n)}`, "number");
+    /** @type {(saving: Saving) => HTMLElement} */
+    const saved = (saving) => cell(z.incomplete ? "unknown" : savedText(saving), "number");
+    const name = element("td", { class: "text" }, z.zone || "–");
+    if (z.incomplete) name.append(element("div", { class: "soft" }, "not all hosts answered"));
+    else if (z.hosts === 0) name.append(element("div", { class: "soft" }, "former zone"));
+    return element("tr", {}, name, size(z.day.served), size(z.day.entered), size(z.day.origin), saved(z.day), size(z.month.entered), saved(z.month));
+  }), "None.");
 }
 
 // drawKept shows on how many hosts each kept image is ready, and why it fails on others.
