@@ -24,7 +24,7 @@ func TestInterrupted(t *testing.T) {
 		return file
 	}
 	quick := write("quick", "zones: [{name: a, hosts: 2, seeds: 1}]\nlayers: [{size: 1MiB}]\n")
-	long := write("long", "zones: [{name: a, hosts: 100, seeds: 1}]\nlayers: [{size: 20GB}]\n")
+	huge := write("huge", "zones: [{name: a, hosts: 100, seeds: 1}]\nlayers: [{size: 20GB}]\n")
 	record := filepath.Join(dir, "record.jsonl")
 	recorded := func() bool { data, _ := os.ReadFile(record); return bytes.HasSuffix(data, []byte("}\n")) }
 	for _, tc := range []struct {
@@ -32,10 +32,10 @@ func TestInterrupted(t *testing.T) {
 		run     func(ctx context.Context, std cli.Streams) error
 		printed string
 	}{
-		{"run", (&runCommand{Seeds: 1, Files: []string{quick, long}, System: "meshd"}).Run, "quick"},
-		{"recorded run", (&runCommand{Seeds: 1, Files: []string{long}, System: "meshd", Record: record}).Run, ""},
-		{"rival", (&runCommand{Seeds: 1, Files: []string{quick, long}, System: "tree"}).Run, "quick"},
-		{"baseline", (&baselineCommand{Files: []string{quick, long}}).Run, "random-swarm"},
+		{"run", (&runCommand{Seeds: 1, Files: []string{quick, huge}, System: "meshd"}).Run, "quick"},
+		{"recorded run", (&runCommand{Seeds: 1, Files: []string{huge}, System: "meshd", Record: record}).Run, ""},
+		{"rival", (&runCommand{Seeds: 1, Files: []string{quick, huge}, System: "tree"}).Run, "quick"},
+		{"baseline", (&baselineCommand{Files: []string{quick, huge}}).Run, "random-swarm"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var out, progress bytes.Buffer
@@ -53,13 +53,13 @@ func TestInterrupted(t *testing.T) {
 					break
 				}
 			}
-			if err == nil || !strings.Contains(err.Error(), "long: interrupted") && !strings.Contains(err.Error(), "long, tree: interrupted") {
+			if err == nil || !strings.Contains(err.Error(), "huge: interrupted") && !strings.Contains(err.Error(), "huge, tree: interrupted") {
 				t.Errorf("error = %v", err)
 			}
 			if took := time.Since(began); took > time.Minute {
 				t.Errorf("it took %v", took)
 			}
-			if !strings.Contains(out.String(), tc.printed) || strings.Contains(out.String(), "long") || progress.Len() > 0 {
+			if !strings.Contains(out.String(), tc.printed) || strings.Contains(out.String(), "huge") || progress.Len() > 0 {
 				t.Errorf("printed %q and %q", &out, &progress)
 			}
 		})
