@@ -4,7 +4,8 @@
 //
 //	fleet.go    a fleet, and its scenario file
 //	draw.go     the families, and how a seed becomes a fleet
-//	score.go    mean copies, mean time and late zones of many fleets
+//	score.go    mean copies, mean time, late zones and slow sites of many fleets
+//	proxy.go    compares each site with a caching proxy, and has the limit for that
 //	promise.go  the limits that point out single fleets
 //	judge.go    runs a scenario with meshd and directly, and gives a Verdict
 //	shrink.go   makes a fleet smaller while it breaks the same promise

@@ -33,10 +33,11 @@ var slowUplinks = family{"slow-uplinks", 1, 3, (*drawer).limitUplinks}
 // These families have a fleet for every seed. They are drawn only if they are asked for by name, so
 // that the scores of the others stay comparable.
 var (
-	manySites = family{"many-sites", 1, 1, (*drawer).addSites}
-	thinLinks = family{"thin-links", 2, 6, (*drawer).thinAllLinks}
-	crawling  = family{"crawling", 1, 3, (*drawer).addCrawlers}
-	byName    = []family{manySites, thinLinks, crawling}
+	manySites    = family{"many-sites", 1, 1, (*drawer).addSites}
+	thinLinks    = family{"thin-links", 2, 6, (*drawer).thinAllLinks}
+	crawling     = family{"crawling", 1, 3, (*drawer).addCrawlers}
+	unequalSites = family{"unequal-sites", 2, 6, (*drawer).mixLinks}
+	byName       = []family{manySites, thinLinks, crawling, unequalSites}
 )
 
 // Families returns the names of the kinds of fleets.
@@ -97,7 +98,8 @@ func draw(family family, seed uint64) Fleet {
 // drawer is a fleet while it is drawn.
 type drawer struct {
 	Fleet
-	rng *rand.Rand
+	rng        *rand.Rand
+	withoutNAT bool // the family has no hosts behind NAT
 }
 
 // between returns a number from lo to hi, both included.
@@ -159,7 +161,7 @@ func (d *drawer) placeSeeds() {
 // hideHosts puts hosts of a fifth of the fleets behind NAT. Some node of the first zone can always be
 // reached.
 func (d *drawer) hideHosts() {
-	if !d.chance(20) {
+	if d.withoutNAT || !d.chance(20) {
 		return
 	}
 	for i := range d.zones {
@@ -259,6 +261,25 @@ func (d *drawer) thinAllLinks() {
 	}
 }
 
+// mixLinks gives each zone a link of its own rate. About half of the links send only a fifth or a tenth
+// of what they receive. The registry is strong and outside all zones, and all hosts pull at once and
+// can be reached. So only the links decide how long a site takes, with meshd as with a caching proxy.
+func (d *drawer) mixLinks() {
+	for i := range d.zones {
+		z := &d.zones[i]
+		z.hosts = max(z.hosts, 2)
+		z.in = oneOf[mbit](d, 50, 100, 200, 500, 1000)
+		z.out = z.in / oneOf[mbit](d, 1, 1, 5, 10)
+		z.x, z.y = z.x/3, z.y/3
+	}
+	d.registry = registry{cloud: true, egress: 10000, rtt: oneOf[time.Duration](d, 10, 20, 40, 80) * time.Millisecond}
+	d.slowLink = 0
+	d.arrival = ""
+	d.withoutNAT = true
+	d.Manifest = true
+	d.keepCheap()
+}
+
 // addCrawlers lets some responses of the registry crawl, some hosts send only a trickle, or both.
 func (d *drawer) addCrawlers() {
 	connections := d.chance(50)
@@ -286,7 +307,12 @@ func (d *drawer) addSites() {
 			in: in, out: out, x: d.between(0, 30), y: d.between(0, 30),
 		})
 	}
-	// Smaller layers keep the fleet cheap. trim would take the hosts away first.
+	d.keepCheap()
+}
+
+// keepCheap halves layers until the fleet has half the pieces that it may have, and then trims it. trim
+// alone would take the hosts away first.
+func (d *drawer) keepCheap() {
 	for d.pieces() > maxPieces/2 {
 		d.halveLargestLayer()
 	}

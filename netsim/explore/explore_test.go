@@ -93,6 +93,25 @@ func TestSlowUplinksHaveASlowSeedOrLimitedHosts(t *testing.T) {
 	}
 }
 
+func TestUnequalSitesHaveUnequalAndOneSidedLinks(t *testing.T) {
+	fleets, err := Fleets(1, 100, unequalSites.name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var unequal, oneSided int
+	for _, f := range fleets {
+		if slices.ContainsFunc(f.zones, func(z zone) bool { return z.in != f.zones[0].in }) {
+			unequal++
+		}
+		if slices.ContainsFunc(f.zones, func(z zone) bool { return z.out < z.in }) {
+			oneSided++
+		}
+	}
+	if unequal < 75 || oneSided < 75 {
+		t.Errorf("of 100 fleets, %d have unequal links and %d one-sided ones", unequal, oneSided)
+	}
+}
+
 func names(list []Breach) []Promise {
 	var all []Promise
 	for _, b := range list {

@@ -39,6 +39,8 @@ type Verdict struct {
 	BoundS        float64 `json:"bound_s"`
 
 	LateZones []LateZone `json:"late_zones"`
+	// Sites is empty if something goes wrong in the scenario, or its hosts do not pull at once.
+	Sites []Site `json:"sites"`
 }
 
 // Judge checks a scenario against the promises. It fails if ctx ends, or if a direct pull cannot be
@@ -56,6 +58,9 @@ func Judge(ctx context.Context, s *spec.Scenario) (Verdict, error) {
 		Scenario: s.Name, Seed: s.Seed, Faults: len(s.Faults) > 0, Broken: []Breach{}, Conflicts: []Breach{},
 		OriginCopies: r.OriginCopies, CrossedCopies: r.CrossedCopies,
 		LastS: r.LastS, DirectS: direct.LastS, BoundS: r.BoundS, LateZones: lateZones(r, direct),
+	}
+	if v.Sites, err = compareSites(ctx, s, r); err != nil {
+		return Verdict{}, err
 	}
 	var waiting []Breach // with wait_for_peers
 	if slices.ContainsFunc(broken, aboutCopies) {
@@ -158,7 +163,7 @@ func JudgeAll(ctx context.Context, fleets []Fleet, workers int) ([]Verdict, erro
 	return slices.DeleteFunc(verdicts, func(v Verdict) bool { return v.Scenario == "" }), err
 }
 
-// String returns the breaches and late zones in one line.
+// String returns the breaches, late zones and slow sites in one line.
 func (v Verdict) String() string {
 	var parts []string
 	for _, b := range v.Broken {
@@ -169,6 +174,9 @@ func (v Verdict) String() string {
 	}
 	for _, z := range v.LateZones {
 		parts = append(parts, z.String())
+	}
+	for _, s := range v.slowSites() {
+		parts = append(parts, s.String())
 	}
 	if v.Needless {
 		parts = append(parts, "all promises are kept with wait_for_peers")

@@ -2,6 +2,7 @@ package explore
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/meshd-project/meshd/netsim/report"
 )
@@ -13,6 +14,11 @@ type Score struct {
 	Copies     float64 // mean number of copies that the registry sent
 	OverDirect float64 // mean of the longest pull's time over that without meshd
 	Late       int     // number of fleets with a late zone
+
+	// OverProxy is the geometric mean of the highest Site.OverProxy of each fleet, and WorstOverProxy
+	// the highest of all. Both leave out fleets without Verdict.Sites, and are 0 if none is left.
+	OverProxy, WorstOverProxy float64
+	SlowSites                 int // number of fleets with a site above maxOverProxy
 }
 
 // ScoreOf returns the score of some verdicts.
@@ -24,13 +30,36 @@ func ScoreOf(verdicts []Verdict) Score {
 		if len(v.LateZones) > 0 {
 			s.Late++
 		}
+		if len(v.slowSites()) > 0 {
+			s.SlowSites++
+		}
 	}
+	s.OverProxy, s.WorstOverProxy = worstSites(verdicts)
 	return s
 }
 
+// worstSites returns Score.OverProxy and Score.WorstOverProxy.
+func worstSites(verdicts []Verdict) (mean, worst float64) {
+	compared := only(verdicts, func(v Verdict) bool { return len(v.Sites) > 0 })
+	if len(compared) == 0 {
+		return 0, 0
+	}
+	var logs float64
+	for _, v := range compared {
+		logs += math.Log(v.overProxy())
+		worst = max(worst, v.overProxy())
+	}
+	return math.Exp(logs / float64(len(compared))), worst
+}
+
 func (s Score) String() string {
-	return fmt.Sprintf("mean copies %.3f, mean time over direct %.3f, a late zone in %d of %d fleets",
+	text := fmt.Sprintf("mean copies %.3f, mean time over direct %.3f, a late zone in %d of %d fleets",
 		s.Copies, s.OverDirect, s.Late, s.Fleets)
+	if s.OverProxy == 0 {
+		return text
+	}
+	return text + fmt.Sprintf("; slowest site over its proxy %.2f (at worst %.2f), above %g in %d fleets",
+		s.OverProxy, s.WorstOverProxy, maxOverProxy, s.SlowSites)
 }
 
 // A zone is late if it needs more than lateZoneFactor times its direct time plus lateZoneSeconds.

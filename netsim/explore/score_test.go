@@ -57,6 +57,18 @@ func TestCrawlingFleetsHoldTheirScore(t *testing.T) {
 	checkScore(t, crawling.name, got, Score{Fleets: 30, Copies: 1.261, OverDirect: 2.21, Late: 4}, Score{Copies: 0.1, OverDirect: 0.4, Late: 1})
 }
 
+// The score is that of `meshd sim explore --family unequal-sites --count 20`.
+func TestUnequalSitesHoldTheirScore(t *testing.T) {
+	testkit.Long(t)
+	got := ScoreOf(judgeFleets(t, 1, 20, unequalSites.name))
+	checkScore(t, unequalSites.name, got,
+		Score{Fleets: 20, Copies: 1.777, OverDirect: 0.46, OverProxy: 3.03},
+		Score{Copies: 0.2, OverDirect: 0.05, OverProxy: 0.3})
+	if got.SlowSites > 0 {
+		t.Errorf("in %d fleets a site takes more than %g times as long as with a proxy", got.SlowSites, maxOverProxy)
+	}
+}
+
 // Five fleets are too few for a score.
 func TestSampleOfFleets(t *testing.T) {
 	if testing.Short() {
@@ -96,6 +108,9 @@ func checkScore(t *testing.T, name string, got, want, margin Score) {
 		got.Copies <= want.Copies+margin.Copies &&
 		got.OverDirect <= want.OverDirect+margin.OverDirect &&
 		got.Late <= want.Late+margin.Late
+	if want.OverProxy > 0 && got.OverProxy > want.OverProxy+margin.OverProxy {
+		held = false
+	}
 	if !held {
 		t.Errorf("%s: the score got worse\n     got: %v\nrecorded: %v", name, got, want)
 	}

@@ -22,11 +22,11 @@ func only(verdicts []Verdict, keep func(Verdict) bool) []Verdict {
 // several copies to be in time, which would hide a rise of a few per cent in the other families.
 func hasUsualUplinks(v Verdict) bool { return v.Family != slowUplinks.name }
 
-// WriteTable writes a line for each verdict with a breach or a late zone, a table with a row for
-// each family, and the score.
+// WriteTable writes a line for each verdict with a breach, a late zone or a slow site, a table with a
+// row for each family, and the score.
 func WriteTable(w io.Writer, verdicts []Verdict) error {
 	for _, v := range verdicts {
-		if len(v.Broken)+len(v.Conflicts)+len(v.LateZones) == 0 {
+		if len(v.Broken)+len(v.Conflicts)+len(v.LateZones)+len(v.slowSites()) == 0 {
 			continue
 		}
 		if _, err := safetext.Fprintf(w, "%s: %v\n", v.Scenario, v); err != nil {
@@ -38,7 +38,7 @@ func WriteTable(w io.Writer, verdicts []Verdict) error {
 	for _, p := range promises {
 		fmt.Fprint(t, p.heading(), "\t")
 	}
-	fmt.Fprintln(t, "conflict\tmost copies\tlongest/direct\tworst\tlongest/bound\tmean copies\tmean time\tlate zone\t")
+	fmt.Fprintln(t, "conflict\tmost copies\tlongest/direct\tworst\tlongest/bound\tmean copies\tmean time\tlate zone\tsite/proxy\tworst\tslow site\t")
 	for _, name := range Families() {
 		writeRow(t, name, only(verdicts, func(v Verdict) bool { return v.Family == name }))
 	}
@@ -85,7 +85,12 @@ func writeRow(t io.Writer, name string, verdicts []Verdict) {
 	safetext.Fprintf(t, "%d\t%.2f\t%.2f\t%.2f\t%.2f\t",
 		conflicts, copies, median(overDirect), slices.Max(overDirect), median(overBound))
 	s := ScoreOf(verdicts)
-	safetext.Fprintf(t, "%.3f\t%.2f\t%d\t\n", s.Copies, s.OverDirect, s.Late)
+	safetext.Fprintf(t, "%.3f\t%.2f\t%d\t", s.Copies, s.OverDirect, s.Late)
+	if s.OverProxy == 0 {
+		fmt.Fprint(t, "-\t-\t-\t\n")
+		return
+	}
+	safetext.Fprintf(t, "%.2f\t%.2f\t%d\t\n", s.OverProxy, s.WorstOverProxy, s.SlowSites)
 }
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

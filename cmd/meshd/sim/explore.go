@@ -23,7 +23,7 @@ type exploreCommand struct {
 	Files        []string `arg:"" optional:"" name:"file" help:"Scenario files or ready-made scenarios to score instead of random fleets."`
 	First        uint64   `default:"1" placeholder:"SEED" help:"Random seed of the first fleet (default ${default}). The same number always gives the same fleet."`
 	Count        int      `default:"100" placeholder:"N" help:"Number of fleets (default ${default})."`
-	Family       string   `placeholder:"NAME" help:"Simulate only the fleets of this family: one-zone, many-zones, rolling, thin-sites, busy, faults, slow-uplinks, many-sites, thin-links or crawling. The last three run only if you name them."`
+	Family       string   `placeholder:"NAME" help:"Simulate only the fleets of this family: one-zone, many-zones, rolling, thin-sites, busy, faults, slow-uplinks, many-sites, thin-links, crawling or unequal-sites. The last four run only if you name them."`
 	EarlierPulls int      `placeholder:"N" help:"Warm up the nodes of each fleet by pulling this many other images first."`
 	Manifest     bool     `help:"Make the clients of each fleet request the manifest before the layers."`
 	Write        string   `placeholder:"DIR" help:"Write the scenario file of each fleet to this directory."`
