@@ -56,9 +56,10 @@ sim-whole: ## Run scenarios with whole nodes on a virtual clock, beside the poli
 	$(GO) test -c -vet=off -o bin/whole.test ./netsim/whole
 	./bin/whole.test -test.timeout 0 -test.run '^TestCommandLine$$' -- $(or $(ARGS),--help)
 
-lab: build ## Run the lab scenarios as real processes, beside the simulator and a chain of proxies, or compare meshd with Spegel (Linux, root; ARGS="--runs 3 lab-3x7", ARGS="--rival spegel")
+lab: build ## Run the lab scenarios as real processes, beside the simulator and caching proxies, or compare meshd with Spegel (Linux, root; ARGS="--runs 3 lab-3x7", ARGS="--rival spegel")
 	$(if $(findstring --rival,$(ARGS)),$(GO) build -C e2e/tools -ldflags='-s -w' -tags $(RIVAL_TAGS) -o ../../bin/rivals/ $(RIVALS))
 	./$(BIN) sim lab $(ARGS)
+	$(if $(ARGS),,./$(BIN) sim lab --proxies --no-chain unequal-sites)
 
 quick: ## Check and test the packages that differ from main, without long tests (BASE=HEAD~3 for another commit)
 	@GO='$(GO)' .ci/quick $(BASE)

@@ -15,6 +15,7 @@ func Median(runs []*Result) *Result {
 	sorted := slices.SortedFunc(slices.Values(runs), func(a, b *Result) int { return cmp.Compare(a.LastS, b.LastS) })
 	r := *sorted[len(sorted)/2]
 	r.Runs = len(runs)
+	r.ZoneTimes = slices.Clone(r.ZoneTimes)
 	for i, at := range r.measures() {
 		var all []float64
 		for _, one := range runs {
@@ -35,9 +36,14 @@ func Median(runs []*Result) *Result {
 
 // measures returns the figures of which Median takes the median.
 func (r *Result) measures() []*float64 {
-	return []*float64{
+	all := []*float64{
 		&r.MedianS, &r.P99S, &r.LastS, &r.MedianOverBound, &r.P99OverBound, &r.LastOverBound, &r.EndS,
 		&r.FirstByteS, &r.FirstByteP99S, &r.OriginCopies, &r.ZoneCopies, &r.ZoneCopiesMax,
 		&r.CrossedCopies, &r.Duplicates, &r.CPUS, &r.CPUPerGiB, &r.CPUBusy, &r.CPULab, &r.RouterLateS, &r.WallS,
 	}
+	for i := range r.ZoneTimes {
+		z := &r.ZoneTimes[i]
+		all = append(all, &z.MedianS, &z.LastS, &z.EndS)
+	}
+	return all
 }

@@ -23,3 +23,16 @@ func TestMedian(t *testing.T) {
 		t.Error("a run has changed")
 	}
 }
+
+func TestEachZoneHasItsOwnMedian(t *testing.T) {
+	run := func(wide, thin float64) *Result {
+		return &Result{Result: report.Result{LastS: thin, ZoneTimes: []report.ZoneTime{{LastS: wide}, {LastS: thin}}}}
+	}
+	runs := []*Result{run(2, 10), run(9, 20), run(3, 30)}
+	if got := Median(runs).ZoneTimes; got[0].LastS != 3 || got[1].LastS != 20 {
+		t.Errorf("got %v", got)
+	}
+	if runs[1].ZoneTimes[0].LastS != 9 {
+		t.Error("a run has changed")
+	}
+}

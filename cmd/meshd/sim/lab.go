@@ -203,5 +203,8 @@ func (c *labCommand) print(std cli.Streams, pairs []lab.Pair) error {
 		return err
 	}
 	fmt.Fprintln(std.Out)
+	if err := lab.WriteZones(std.Out, pairs...); err != nil {
+		return err
+	}
 	return lab.WriteComparison(std.Out, pairs...)
 }
