@@ -191,8 +191,10 @@ func (x *Exchange) Run(ctx context.Context) error {
 		cancel()
 		served <- err
 	}()
+	detachBudget := x.cfg.Limits.Zone.Attach(func(e swarm.CreditUsed) { x.post(e) })
 	x.runLoop(ctx)
 
+	detachBudget()
 	stopStreams()
 	stopPort()
 	stopHashes()

@@ -442,7 +442,7 @@ func (f *originFetch) fill(ctx context.Context, buf []byte) error {
 		return ctx.Err()
 	}
 	for got := 0; got < len(buf); {
-		n, waited, err := f.readPaced(ctx, f.pull, f.reason, &f.progress, buf[got:])
+		n, waited, err := f.readPaced(ctx, f.pull, f.Origin, f.reason, &f.progress, buf[got:])
 		f.progress.waited += waited
 		got += n
 		switch {
@@ -460,8 +460,8 @@ func (f *originFetch) fill(ctx context.Context, buf []byte) error {
 }
 
 // readPaced reads from the origin within the rate limits, and counts the bytes.
-func (rs *originReads) readPaced(ctx context.Context, p *pull, why swarm.Reason, body io.Reader, buf []byte) (int, time.Duration, error) {
-	n, waited, err := pace.Read(ctx, p.users.class(), body, buf, rs.limits.Origin, rs.limits.Download)
+func (rs *originReads) readPaced(ctx context.Context, p *pull, from swarm.OriginRef, why swarm.Reason, body io.Reader, buf []byte) (int, time.Duration, error) {
+	n, waited, err := pace.Read(ctx, p.users.class(), body, buf, rs.limits.Origin, rs.limits.Download, rs.limits.Zone.For(from.Registry))
 	rs.counters.in.origin.Add(int64(n))
 	rs.fetched[why].Add(int64(n))
 	p.bytesIn.origin.Add(int64(n))

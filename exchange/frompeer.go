@@ -66,7 +66,8 @@ type download struct {
 	swarm.RequestPiece
 	*downloads
 	pull     *pull
-	from     Supplier // the peer
+	from     Supplier     // the peer
+	budget   *pace.Budget // nil if the piece stays in the zone
 	timeout  *deadline
 	restarts int   // of the pull, when the piece was asked for
 	size     int64 // of the blob
@@ -93,6 +94,9 @@ func (ds *downloads) newDownload(p *pull, a swarm.RequestPiece) *download {
 	d.from = Supplier{Source: fromOtherZone, Peer: peer.ID(d.To)}
 	if d.peers.SameZone(d.from.Peer) {
 		d.from.Source = fromZone
+	}
+	if m, _ := d.peers.Lookup(d.from.Peer); d.from.Source != fromZone || m.Detour {
+		d.budget = d.limits.Zone
 	}
 	return d
 }
@@ -269,11 +273,14 @@ func (d *download) readBlocks(ctx context.Context, body io.Reader, buf []byte, b
 			return 0, err
 		}
 		n = end
-		if n == size || dataport.Buffered(body) < block || d.limits.Download.Rate() > 0 {
+		if n == size || dataport.Buffered(body) < block || d.isLimited() {
 			return n, nil
 		}
 	}
 }
+
+// isLimited reports whether a rate limit may delay the next read.
+func (d *download) isLimited() bool { return d.limits.Download.Rate() > 0 || d.budget.Rate() > 0 }
 
 // storeBlocks adds blocks to the arrival. If they end the piece, it reads the trailer first.
 func (d *download) storeBlocks(a *arrival, b blocks) error {
@@ -416,7 +423,7 @@ func (d *download) read(ctx context.Context, buf []byte) error {
 	sameZone := d.from.Source == fromZone
 	total, ofBlob := d.counters.in.peer(sameZone), d.pull.bytesIn.peer(sameZone)
 	for got := 0; got < len(buf); {
-		n, waited, err := pace.Read(ctx, d.pull.users.class(), &d.body, buf[got:], d.limits.Download)
+		n, waited, err := pace.Read(ctx, d.pull.users.class(), &d.body, buf[got:], d.limits.Download, d.budget)
 		d.timeout.extend(waited)
 		d.body.waited += waited
 		total.Add(int64(n))

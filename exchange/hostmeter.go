@@ -62,6 +62,7 @@ func (x *Exchange) measureHost() (ev swarm.HostMeasured, due bool) {
 			ev.Limit = limit
 		}
 	}
+	ev.Budget = x.cfg.Limits.Zone.Rate()
 	return ev, true
 }
 

@@ -72,7 +72,7 @@ func TestMachineLoad(t *testing.T) {
 // The core is told the lower one of the two limits that apply to what a node reads from registries.
 func TestCoreKnowsLimits(t *testing.T) {
 	for _, row := range []struct{ download, origin, want int64 }{{0, 0, 0}, {5, 0, 5}, {0, 7, 7}, {5, 7, 5}, {9, 7, 7}} {
-		x := &Exchange{cfg: Config{Limits: pace.NewLimits(row.download, 0, row.origin)}, loop: eventLoop{start: time.Now()}}
+		x := &Exchange{cfg: Config{Limits: pace.NewLimits(row.download, 0, row.origin, 0)}, loop: eventLoop{start: time.Now()}}
 		x.loop.start = x.loop.start.Add(-time.Minute)
 		if ev, due := x.measureHost(); !due || ev.Limit != row.want {
 			t.Errorf("%+v: limit %d, due %v", row, ev.Limit, due)

@@ -57,7 +57,7 @@ func importWithVictim(t *testing.T, in int, dies bool, most float64, within time
 		switch i {
 		case 0:
 			c.zone, c.seed, c.origin = "a", true, o
-			c.edit = func(c *Config) { c.Limits = pace.NewLimits(0, 24<<20, 0) }
+			c.edit = func(c *Config) { c.Limits = pace.NewLimits(0, 24<<20, 0, 0) }
 		case 1:
 			if in > 0 {
 				c.port.NarrowIn(in)

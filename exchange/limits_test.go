@@ -19,7 +19,7 @@ import (
 // Requests beyond Config.MaxUploads are refused at once, and the answer says when to try again.
 func TestMaxUploads(t *testing.T) {
 	data, d := content(3<<20, 80)
-	limits := pace.NewLimits(0, 0, 0)
+	limits := pace.NewLimits(0, 0, 0, 0)
 	a, _ := holder(t, data, func(c *Config) { c.MaxUploads, c.Limits = 1, limits })
 	b := startNode(t, nodeConfig{zone: "a", edit: func(c *Config) { c.Swarm.AskAll = 1 }}) // else it also keeps a connection open
 	mesh(t, a, b)

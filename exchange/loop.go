@@ -217,6 +217,8 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 	case swarm.Quarantine:
 		x.quarantine.set(a, a.Until.Sub(x.now()))
 		x.reportEvidence(a)
+	case swarm.Allow:
+		x.cfg.Limits.Zone.Allow(a)
 	case swarm.Silent:
 		logSilent(a)
 	default:

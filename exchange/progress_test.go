@@ -137,7 +137,7 @@ func TestOwnLimitIsNotBlamedOnPeers(t *testing.T) {
 		hosts, ports := simulated(t, 2)
 		a := startNode(t, nodeConfig{zone: "a", origin: o, host: hosts[0], port: ports.Listen("a")})
 		b := startNode(t, nodeConfig{zone: "a", origin: o, host: hosts[1], port: ports.Listen("b"), edit: func(c *Config) {
-			c.Limits = pace.NewLimits(70e3, 0, 0)
+			c.Limits = pace.NewLimits(70e3, 0, 0, 0)
 		}})
 		mesh(t, a, b)
 		a.mustPull(want(d, -1), data)

@@ -92,7 +92,7 @@ func (rr *reread) next(b []byte) (int, error) {
 func (rr *reread) readAndCompare(b []byte) (int, error) {
 	r := rr.r
 	b = b[:min(int64(len(b)), rr.end-r.off)]
-	n, _, err := r.x.originReads.readPaced(rr.ctx, r.pull, swarm.Unverified, rr, b)
+	n, _, err := r.x.originReads.readPaced(rr.ctx, r.pull, r.origin, swarm.Unverified, rr, b)
 	if err != nil {
 		return 0, err
 	}

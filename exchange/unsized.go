@@ -123,7 +123,7 @@ func (f *originFetch) fillSpool(ctx context.Context, file io.Writer, body Origin
 	from := &unsizedBody{Reader: body, progress: &f.pull.unsized, timeout: timeout}
 	buf := make([]byte, chunkSize)
 	for n < maxSpool {
-		got, waited, err := f.readPaced(ctx, f.pull, f.reason, from, buf)
+		got, waited, err := f.readPaced(ctx, f.pull, f.Origin, f.reason, from, buf)
 		timeout.extend(waited)
 		if _, werr := file.Write(buf[:got]); werr != nil {
 			f.storage.disk.failed(n, werr)

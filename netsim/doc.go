@@ -50,6 +50,9 @@
 // Requests on one connection to another zone are answered in order.
 // The way to a registry in another zone includes the round trip between the two zones.
 //
+// A zone's limit is kept by the cores, as in the daemon: bytes from outside the zone flow only while
+// their receiver has credit (vnet/credit.go). Receive buffers are not modelled.
+//
 // Control messages take half a round trip and the time of handling. Between two nodes they arrive
 // in order; a lost one arrives after a retransmission. They are counted with their sizes in
 // package wire, but take no capacity: they are some hundredths of a per cent of the bytes. Gossip

@@ -151,9 +151,11 @@ func (h *host) dispatch(ev *vnet.Event) {
 	switch ev.Kind {
 	case vnet.EventNodeUp:
 		h.startCore()
-		if limit := h.w.Topo.Nodes[h.id].OriginLimit; limit > 0 {
-			h.step(swarm.HostMeasured{Limit: int64(limit)})
+		if limit := h.w.Topo.Nodes[h.id].OriginLimit; limit > 0 || h.zoneLimit() > 0 {
+			h.step(swarm.HostMeasured{Limit: int64(limit), Budget: h.zoneLimit()})
 		}
+	case vnet.EventCreditUsed:
+		h.step(swarm.CreditUsed{Bytes: int64(ev.Xfer), Budget: h.zoneLimit()})
 	case vnet.EventPullStarts:
 		h.startPull()
 	case vnet.EventTagResolved:
@@ -199,6 +201,8 @@ func (h *host) dispatch(ev *vnet.Event) {
 }
 
 func (h *host) peer(i int32) swarm.PeerID { return h.w.Topo.Nodes[i].ID }
+
+func (h *host) zoneLimit() int64 { return int64(h.w.Topo.Scenario.Zones[h.w.Topo.ZoneOf[h.id]].Limit) }
 
 func (h *host) emit(ev vnet.Event) { h.out.Events = append(h.out.Events, ev) }
 
@@ -247,6 +251,9 @@ func (h *host) execute(a swarm.Action) {
 		h.distrust[distrusted{h.blobIndex(a.Digest), h.w.Topo.IndexOf(a.Attester)}] = !a.Ends
 	case swarm.GiveUp:
 		h.handleGiveUp(h.blobIndex(a.Digest), a.Reason)
+	case swarm.Allow:
+		at := h.now.Add(max(a.After, time.Duration(h.w.Window)))
+		h.out.Commands = append(h.out.Commands, vnet.Command{At: at, Op: vnet.AllowBytes, Flow: vnet.Flow{Dst: h.id, Size: a.Bytes, PassTime: a.For}})
 	case swarm.Quarantine:
 		h.counts.Quarantines++
 	}

@@ -16,7 +16,7 @@ func (h *host) blobIndex(d digest.Digest) int32 { return h.w.layers.find(d) }
 // startCore tells the core at the start which nodes it knows and which blobs are on disk.
 func (h *host) startCore() {
 	if w := h.waiting(); w > 0 {
-		h.step(swarm.HostMeasured{Work: w})
+		h.step(swarm.HostMeasured{Work: w, Budget: h.zoneLimit()})
 	}
 	if n := &h.w.Topo.Nodes[h.id]; n.Relay || n.Unreachable {
 		h.step(h.w.Topo.Member(h.id, h.id)) // the node's own role is not in the core's configuration

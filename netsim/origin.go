@@ -60,6 +60,7 @@ func (h *host) fetchOrigin(a swarm.FetchOrigin) {
 		fl.Flags |= vnet.FlagForged
 	}
 	rate := min(h.w.Topo.Nodes[h.id].Down/float64(len(h.origin.fetches)), float64(h.w.Topo.Scenario.Origin.Egress), fl.MaxRate)
+	rate = min(rate, h.w.Topo.ZoneLimit(vnet.OriginNode, h.id))
 	begin := head - delay + c.SlowStart(h.w.Topo, h.now, size, 2*delay, rate)
 	h.out.Commands = append(h.out.Commands, vnet.Command{At: h.now.Add(max(begin, time.Duration(h.w.Window))), Op: vnet.StartFlow, Key: f.key, Flow: fl})
 }

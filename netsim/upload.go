@@ -81,7 +81,7 @@ func (h *host) startUpload(xfer uint64) {
 	}
 	rtt := h.w.Topo.RTT(h.id, u.to)
 	f.MaxRate = h.w.Topo.MaxFlowRate(rtt)
-	rate := min(h.w.Topo.Nodes[h.id].Up/float64(h.activeUploads()), h.w.Topo.Nodes[u.to].Down)
+	rate := min(h.w.Topo.Nodes[h.id].Up/float64(h.activeUploads()), h.w.Topo.Nodes[u.to].Down, h.w.Topo.ZoneLimit(h.id, u.to))
 	extra := h.connTo(u.to, u.line).SlowStart(h.w.Topo, h.now, n, rtt, rate)
 	u.startsAt = h.now.Add(time.Duration(h.w.Window) + extra)
 	h.out.Commands = append(h.out.Commands, vnet.Command{At: u.startsAt, Op: vnet.StartFlow, Key: xfer, Flow: f})

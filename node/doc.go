@@ -34,6 +34,7 @@
 //	disk            the store and the bucket         disk.go, owndisk.go, memorylimit.go
 //	mesh            members, and who has what        mesh.go, host.go, seeds.go, findmesh.go,
 //	                                                 addrfile.go, capacity.go, trustedseeds.go
+//	zoneLimit       the rate limit of the zone       zonelimit.go
 //	traces          spans for a collector            traces.go
 //	blobs           the exchange, copies for seeds   blobs.go, copies.go, attestations.go,
 //	                                                 seedlogins.go

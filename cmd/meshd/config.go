@@ -255,7 +255,7 @@ func (c *fileConfig) registryItem(item *yaml.Node) (string, error) {
 			host = values[0]
 		case "url":
 			addresses = values
-		case "mirror", "proxy", "ca", "cert", "key", "credentials":
+		case "mirror", "proxy", "ca", "cert", "key", "credentials", "zone":
 			for _, v := range values {
 				options = append(options, key.Value+"="+v)
 			}
@@ -268,7 +268,7 @@ func (c *fileConfig) registryItem(item *yaml.Node) (string, error) {
 				options = append(options, key.Value)
 			}
 		default:
-			return "", c.errorf(key, "registry: unknown key %q: want host, url, mirror, proxy, ca, cert, key, credentials, http-storage or insecure", key.Value)
+			return "", c.errorf(key, "registry: unknown key %q: want host, url, mirror, proxy, ca, cert, key, credentials, zone, http-storage or insecure", key.Value)
 		}
 	}
 	for i := range addresses[min(1, len(addresses)):] {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/meshd-project/meshd/internal/safetext"
 	"github.com/meshd-project/meshd/internal/units"
@@ -35,6 +36,24 @@ func printZoneBytes(w io.Writer, zones []fleet.ZoneBytes) {
 	fmt.Fprintln(w, "ENTERED is what came from other zones and from registries, even from one inside the zone.")
 	if incomplete {
 		fmt.Fprintln(w, "+ means at least: not all hosts of the zone have answered.")
+	}
+	for _, z := range zones {
+		printZoneLimit(w, z)
+	}
+}
+
+// printZoneLimit prints the rate limit that the hosts of a zone apply, if any does.
+func printZoneLimit(w io.Writer, z fleet.ZoneBytes) {
+	var rates []string
+	for _, limit := range z.Limits {
+		rates = append(rates, units.Rate(limit).Both())
+	}
+	switch {
+	case len(rates) == 1:
+		safetext.Fprintf(w, "Zone %s is limited to %s.\n", z.Zone, rates[0])
+	case len(rates) > 1:
+		safetext.Fprintf(w, "The hosts of zone %s disagree on its limit: %s. Run meshd limits --zone RATE on one of them.\n",
+			z.Zone, strings.Join(rates, ", "))
 	}
 }
 

@@ -12,20 +12,23 @@ import (
 	"github.com/meshd-project/meshd/node/admin/api"
 )
 
-// limitsCommand is `meshd limits`, which shows and changes the rate limits of a node.
+// limitsCommand is `meshd limits`, which shows and changes the rate limits of a node and its zone.
 type limitsCommand struct {
 	adminFlags
-	Download *units.Rate `placeholder:"RATE" help:"Set the maximum download rate from peers and registries together, such as 100MB/s. 0 means no limit."`
-	Upload   *units.Rate `placeholder:"RATE" help:"Set the maximum upload rate to peers. 0 means no limit."`
-	Origin   *units.Rate `placeholder:"RATE" help:"Set the maximum download rate from all registries together. 0 means no limit."`
-	JSON     bool        `name:"json" help:"Print the limits as JSON."`
+	Download  *units.Rate `placeholder:"RATE" help:"Set the maximum download rate from peers and registries together, such as 100MB/s. 0 means no limit."`
+	Upload    *units.Rate `placeholder:"RATE" help:"Set the maximum upload rate to peers. 0 means no limit."`
+	Origin    *units.Rate `placeholder:"RATE" help:"Set the maximum download rate from all registries together. 0 means no limit."`
+	Zone      *units.Rate `placeholder:"RATE" xor:"zone" help:"Set the maximum rate at which this node's whole zone downloads from other zones and from registries. All nodes of the zone take it over, and keep it when they restart. 0 means no limit."`
+	ResetZone bool        `xor:"zone" help:"Undo --zone: all nodes of the zone return to their setting zone-limit."`
+	JSON      bool        `name:"json" help:"Print the limits as JSON."`
 }
 
 // Run changes the node's limits that have a flag on the command line, and then prints all limits.
 func (l *limitsCommand) Run(ctx context.Context, std cli.Streams) error {
 	method, change := http.MethodGet, any(nil)
-	if l.Download != nil || l.Upload != nil || l.Origin != nil {
-		method, change = http.MethodPut, api.LimitsChange{Download: l.Download, Upload: l.Upload, Origin: l.Origin}
+	wanted := api.LimitsChange{Download: l.Download, Upload: l.Upload, Origin: l.Origin, Zone: l.Zone, ResetZone: l.ResetZone}
+	if wanted != (api.LimitsChange{}) {
+		method, change = http.MethodPut, wanted
 	}
 	var now api.LimitsAnswer
 	if err := l.Do(ctx, method, "/v1/limits", change, &now); err != nil {
@@ -39,5 +42,10 @@ func (l *limitsCommand) Run(ctx context.Context, std cli.Streams) error {
 	}
 	return aligned(std.Out, func(w io.Writer) {
 		safetext.Fprintf(w, "download\t%s\nupload\t%s\norigin\t%s\n", now.Download.Both(), now.Upload.Both(), now.Origin.Both())
+		source := ""
+		if now.ZoneFrom == api.ZoneFromCommand {
+			source = ", set by meshd limits --zone"
+		}
+		safetext.Fprintf(w, "zone\t%s%s\n", now.Zone.Both(), source)
 	})
 }

@@ -45,7 +45,7 @@ type commands struct {
 	Unpin   unpinCommand    `cmd:"" group:"content" help:"Allow a pinned image to be evicted again."`
 	Cache   cacheCommands   `cmd:"" group:"content" help:"List or remove what this node has on disk."`
 	Get     getCommand      `cmd:"" group:"content" help:"Download files, images or models through the mesh."`
-	Limits  limitsCommand   `cmd:"" group:"content" help:"Show the rate limits of the node on this host, or change them until it restarts."`
+	Limits  limitsCommand   `cmd:"" group:"content" help:"Show or change the rate limits of the node on this host, and of its zone."`
 
 	Key      keyCommands     `cmd:"" group:"trust" help:"Create keys, and rotate the mesh key."`
 	Revoke   revokeCommand   `cmd:"" group:"trust" help:"Revoke peers: sign a new revocation list and publish it in the mesh."`

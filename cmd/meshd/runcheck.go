@@ -29,7 +29,10 @@ func check(ctx context.Context, c config.Config, std cli.Streams) error {
 	for _, limit := range []struct {
 		flag string
 		rate units.Rate
-	}{{"--download-limit", c.Exchange.DownloadLimit}, {"--upload-limit", c.Exchange.UploadLimit}, {"--origin-limit", c.Origin.Limit}} {
+	}{
+		{"--download-limit", c.Exchange.DownloadLimit}, {"--upload-limit", c.Exchange.UploadLimit}, {"--origin-limit", c.Origin.Limit},
+		{"--zone-limit", c.Exchange.ZoneLimit},
+	} {
 		if limit.rate > 0 {
 			safetext.Fprintf(std.Out, "%s is %s.\n", c.Source.Keys(limit.flag), limit.rate.Both())
 		}

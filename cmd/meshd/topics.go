@@ -47,7 +47,7 @@ var topics = []struct {
 	},
 	{
 		title: "Bandwidth",
-		flags: []string{"download-limit", "upload-limit", "origin-limit", "wait-for-peers"},
+		flags: []string{"download-limit", "upload-limit", "origin-limit", "zone-limit", "wait-for-peers"},
 		pages: []string{"docs/limits.md", "docs/slow-pulls.md"},
 	},
 	{

@@ -1,8 +1,9 @@
 // Package pace limits how many bytes a second a node receives and sends.
 //
 // A Limiter is one rate for the whole node: every stream that moves bytes in its direction waits
-// for it, whatever the stream carries. Limits holds the three limiters of a node. Rates may change
-// at any time. The package only delays its callers; it neither moves nor drops data.
+// for it, whatever the stream carries. A Budget is the node's part of a rate for its whole zone.
+// Limits holds the three limiters of a node, and its Budget. Rates may change at any time.
+// The package only delays its callers; it neither moves nor drops data.
 //
 // # Accuracy
 //

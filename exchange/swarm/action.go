@@ -220,6 +220,12 @@ type (
 		Why    Failure
 		Refuse bool
 	}
+	// Allow answers CreditUsed: the driver may take Bytes from outside the zone. The credit begins
+	// After some time, and lapses when it has lasted For some more.
+	Allow struct {
+		Bytes      int64
+		After, For time.Duration
+	}
 	// Silent reports that a peer gives no sign of life, so that others take over its work. With Over,
 	// something has come from it again.
 	Silent struct {
@@ -250,4 +256,5 @@ func (Discard) action()       {}
 func (Distrust) action()      {}
 func (GiveUp) action()        {}
 func (Quarantine) action()    {}
+func (Allow) action()         {}
 func (Silent) action()        {}

@@ -319,6 +319,14 @@ type (
 		// Limit is the highest rate, in bytes a second, at which this node may read from origins;
 		// 0: any rate.
 		Limit int64
+		// Budget is the rate at which the whole zone may take bytes from outside; 0: any rate.
+		Budget int64
+	}
+	// CreditUsed reports that bytes from outside the zone wait, because the node's credit is used up
+	// or has lapsed. Answered by Allow, and not repeated before.
+	CreditUsed struct {
+		Bytes  int64 // read on the last credit
+		Budget int64 // as in HostMeasured, but not 0
 	}
 
 	// Tick reports that the time given by Deadline has come.
@@ -360,4 +368,5 @@ func (e Verified) blob() digest.Digest         { return e.Digest }
 func (e VerifyFailed) blob() digest.Digest     { return e.Digest }
 func (e Disproved) blob() digest.Digest        { return e.Digest }
 func (HostMeasured) blob() digest.Digest       { return "" }
+func (CreditUsed) blob() digest.Digest         { return "" }
 func (Tick) blob() digest.Digest               { return "" }

@@ -40,13 +40,13 @@ func penaltyPoints(why Failure) float64 {
 // isNewFault reports whether a failed request counts against its peer. One stall or cut ends all
 // requests that are under way, so only the first of them counts. But each request counts if the
 // peer has never sent a piece, because a firewall may block its port. A timeout or cut does not
-// count if the peer itself waits for the piece.
+// count if the peer itself waits for the piece, or if this node holds the piece up.
 func (r request) isNewFault(why Failure) bool {
 	if why != FailedTimeout && why != FailedReset {
 		return true
 	}
 	counted := r.to.hasSent && r.sentAt <= r.to.penaltyAt
-	return !r.follows && !counted
+	return r.showsPeer() && !counted
 }
 
 // penalise gives a peer the penalty points for a failure. Once the peer has

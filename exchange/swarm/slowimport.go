@@ -33,7 +33,7 @@ func (im *imports) moveSlow() {
 // needs long for the rest. The bytes of earlier requests on its connection count as its own.
 func (im *imports) isSlow(r request) bool {
 	rs := &im.b.requests
-	if r.line == 0 || im.now.Sub(r.sentAt) < im.cfg.HedgeFloor+coldTrips*r.to.RTT+im.busyTime() {
+	if r.line == 0 || r.held || im.now.Sub(r.sentAt) < im.cfg.HedgeFloor+coldTrips*r.to.RTT+im.busyTime() {
 		return false
 	}
 	moves := r.flows() || im.now.Sub(r.waitsSince()) < r.to.RTT

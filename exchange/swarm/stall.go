@@ -45,7 +45,7 @@ func (b *blob) checkProgress() {
 	if len(b.requests.all) > 0 {
 		return
 	}
-	still := b.stillFor()
+	still := b.stalledFor()
 	noSource := b.origin.dead || b.origin.ref.Zero() && len(b.neighbours.all) == 0
 	if !noSource && b.neighbours.allOnlyWait() {
 		b.discovery.searchFurther()
@@ -91,6 +91,9 @@ func (s *session) shareProgress(b *blob) {
 // stillFor returns for how long neither the session nor its image has made progress.
 func (s *session) stillFor() time.Duration { return s.now.Sub(max(s.progressAt, s.imageAt)) }
 
+// stalledFor is stillFor without a wait for the zone's budget.
+func (s *session) stalledFor() time.Duration { return min(s.stillFor(), s.budget.sinceSpent()) }
+
 // hasReadAll reports whether a seed that only reads for other zones has nothing left to do: all that it
 // lacks is in other zones.
 func (b *blob) hasReadAll() bool {
@@ -133,7 +136,7 @@ func (b *blob) isLastResort() bool {
 // hasWaitedInTurn reports whether nothing has come for some time, and for a turn longer for each neighbour
 // that ranks before this node.
 func (b *blob) hasWaitedInTurn(patience time.Duration) bool {
-	still := b.stillFor()
+	still := b.stalledFor()
 	return still > patience && still > patience+b.lastResortDelay() // the first test avoids a scan of all neighbours
 }
 

@@ -30,7 +30,7 @@ func (rs *requests) failUnanswered() {
 }
 
 func (rs *requests) isUnanswered(r request) bool {
-	return !r.flows() && rs.now.Sub(r.waitsSince()) >= rs.patience(r.to)
+	return !r.flows() && !r.held && rs.now.Sub(r.waitsSince()) >= rs.patience(r.to)
 }
 
 // patience returns how long a request may stay without a byte. A host that waits for a processor

@@ -36,7 +36,7 @@ type Get func(ctx context.Context, off, n int64) (exchange.OriginBody, error)
 // Open sends the request for the first range of q. The Size of that response is that of the content.
 func (d *Direct) Open(ctx context.Context, q fetch.Request, get Get) (send.Content, error) {
 	exchange.DeliveryOf(ctx).Open(time.Now())
-	p := &passedOn{direct: d, get: get}
+	p := &passedOn{direct: d, get: get, registry: q.Ref.Registry}
 	err := p.request(ctx, q.First().Off, q.First().Len)
 	if err != nil {
 		return nil, err
@@ -47,9 +47,10 @@ func (d *Direct) Open(ctx context.Context, q fetch.Request, get Get) (send.Conte
 
 // passedOn is content that is read from its origin for one client. It implements send.Content.
 type passedOn struct {
-	direct *Direct
-	get    Get
-	size   int64
+	direct   *Direct
+	get      Get
+	size     int64
+	registry string
 
 	body   exchange.OriginBody // the last response
 	unread byterange.Span      // what it was requested for; zero once it is being read
@@ -115,11 +116,11 @@ func (p *passedOn) writeBody(ctx context.Context, w io.Writer, off, n int64) (in
 	defer context.AfterFunc(ctx, p.cancel)()
 	p.unread = byterange.Span{}
 	skipping, _ := exchange.WithDelivery(ctx) // the client does not get these bytes
-	_, err := p.direct.copy(skipping, io.Discard, p.body, off-p.body.Offset)
+	_, err := p.copy(skipping, io.Discard, p.body, off-p.body.Offset)
 	if err != nil {
 		return 0, fmt.Errorf("skip to byte %d: %w", off, err)
 	}
-	return p.direct.copy(ctx, w, p.body, n)
+	return p.copy(ctx, w, p.body, n)
 }
 
 // copySize is how many bytes are passed on at a time.
@@ -127,7 +128,8 @@ const copySize = 128 << 10
 
 // copy writes the next n bytes of a response to w, or all if n is negative. At the rate limits, it
 // has priority over background transfers.
-func (d *Direct) copy(ctx context.Context, w io.Writer, body io.Reader, n int64) (written int64, err error) {
+func (p *passedOn) copy(ctx context.Context, w io.Writer, body io.Reader, n int64) (written int64, err error) {
+	d := p.direct
 	size := int64(copySize)
 	if n >= 0 {
 		size = min(size, n)
@@ -138,7 +140,7 @@ func (d *Direct) copy(ctx context.Context, w io.Writer, body io.Reader, n int64)
 	for written != n && err == nil {
 		began := time.Now()
 		var got int
-		got, _, err = pace.Read(ctx, swarm.Foreground, body, buf, d.Limits.Origin, d.Limits.Download)
+		got, _, err = pace.Read(ctx, swarm.Foreground, body, buf, d.Limits.Origin, d.Limits.Download, d.Limits.Zone.For(p.registry))
 		d.read.Add(int64(got))
 		exchange.DeliveryOf(ctx).Add(supplier, int64(got), time.Since(began))
 		sent, refused := w.Write(buf[:got])

@@ -12,7 +12,7 @@ import (
 
 // Registry says how to reach one registry. Its text is HOST=URL, followed by options, each after a
 // comma: url=URL, mirror=URL, proxy=URL, ca=FILE, cert=FILE, key=FILE, credentials=FILE|docker,
-// http-storage, insecure.
+// zone=NAME, http-storage, insecure.
 type Registry struct {
 	// Host is the registry's name in image references: harbor.example:8443, docker.io.
 	Host string
@@ -41,6 +41,9 @@ type Registry struct {
 	// preheats, pins, and the private blobs that a seed reads for others. They never decide what a
 	// client gets. Default "".
 	Credentials string
+	// Zone is the zone that the registry is in. Its bytes do not count against the rate limit of that
+	// zone. Default "": it is outside all zones.
+	Zone string
 	// HTTPStorage allows the registry to keep its blobs on servers without TLS that are behind a
 	// proxy. Without a proxy that is always allowed. Blobs are verified by their digests. Default
 	// false.
@@ -65,6 +68,7 @@ var registryOptions = []registryOption{
 	{name: "cert", one: func(r *Registry) *string { return &r.Cert }},
 	{name: "key", one: func(r *Registry) *string { return &r.Key }},
 	{name: "credentials", one: func(r *Registry) *string { return &r.Credentials }},
+	{name: "zone", one: func(r *Registry) *string { return &r.Zone }},
 }
 
 // ParseRegistry parses a value of --registry. The format is described at Registry.
@@ -113,7 +117,7 @@ func (r *Registry) set(s string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s: unknown option %q: want url, mirror, proxy, ca, cert, key, credentials, http-storage or insecure", r.Host, name)
+	return fmt.Errorf("%s: unknown option %q: want url, mirror, proxy, ca, cert, key, credentials, zone, http-storage or insecure", r.Host, name)
 }
 
 func (r Registry) validate() error {

@@ -44,7 +44,9 @@ func Check(s *spec.Scenario) error {
 		{len(s.Liars) > 0, "liars", "real nodes do not break the rules"},
 		{len(s.Warm) > 0, "warm", "disks are empty at the start"},
 		{slices.ContainsFunc(s.Layers, func(l spec.Layer) bool { return len(l.PresentIn)+len(l.Cached) > 0 }), "layers", "disks are empty at the start"},
-		{slices.ContainsFunc(s.Zones, func(z spec.Zone) bool { return z.Limits != spec.Limits{} || z.SeedLimits != spec.Limits{} }), "zones", "the lab's nodes have no limits"},
+		{slices.ContainsFunc(s.Zones, func(z spec.Zone) bool {
+			return z.Limits != spec.Limits{} || z.SeedLimits != spec.Limits{} || z.Limit > 0
+		}), "zones", "the lab's nodes have no limits"},
 		{s.EarlierPulls > 0, "earlier_pulls", "the lab has one image"},
 		{s.Churn.Rate > 0, "churn", "use faults and arrivals instead"},
 		{len(s.Swarm) > 0, "swarm", "the daemon's constants cannot be set from outside"},

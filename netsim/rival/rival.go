@@ -72,6 +72,7 @@ func forRivals(s *spec.Scenario) *spec.Scenario {
 	free.Zones = slices.Clone(s.Zones)
 	for i := range free.Zones {
 		free.Zones[i].Limits, free.Zones[i].SeedLimits = spec.Limits{}, spec.Limits{}
+		free.Zones[i].Limit = 0
 		free.Zones[i].SeparateSeeds()
 	}
 	return &free

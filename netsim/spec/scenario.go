@@ -96,6 +96,8 @@ type Zone struct {
 	Unreachable quantity.Share
 	// Limits and SeedLimits are those of meshd on each host and on each seed. Rivals ignore them.
 	Limits, SeedLimits Limits
+	// Limit is the setting zone-limit of all its nodes. 0 is no limit. Rivals ignore it.
+	Limit quantity.Rate `yaml:"zone_limit"`
 	// Assumed marks the rates that a plan has only assumed. Link covers all rates of Host and
 	// SeedHost.
 	Assumed struct{ Link, In, Out Guess }

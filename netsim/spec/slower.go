@@ -23,7 +23,7 @@ func (s *Scenario) Slower(factor float64) *Scenario {
 	one.Zones = append([]Zone(nil), s.Zones...)
 	for i := range one.Zones {
 		z := &one.Zones[i]
-		slow(&z.Host.Up, &z.Host.Down, &z.SeedHost.Up, &z.SeedHost.Down, &z.Out, &z.In)
+		slow(&z.Host.Up, &z.Host.Down, &z.SeedHost.Up, &z.SeedHost.Down, &z.Out, &z.In, &z.Limit)
 		for _, l := range []*Limits{&z.Limits, &z.SeedLimits} {
 			slow(&l.Download, &l.Upload, &l.Origin)
 		}

@@ -252,6 +252,11 @@ func (s *Scenario) checkConnections() error {
 // checkLimits checks all fields that no other function checks. Most of these checks are for values
 // out of range.
 func (s *Scenario) checkLimits() error {
+	for i, z := range s.Zones {
+		if z.Limit > 0 && z.Limit < swarm.MinBudget {
+			return s.FieldError(fmt.Sprintf("zones[%d].zone_limit", i), "must be at least %v a second", quantity.Bytes(swarm.MinBudget))
+		}
+	}
 	switch {
 	case s.Network.Loss >= 1:
 		return s.FieldError("network.loss", "must be less than 100%%: nothing would arrive")

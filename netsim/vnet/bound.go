@@ -82,6 +82,9 @@ func (t *Topology) rateInto(zone int) float64 {
 	for from, rate := range t.pairRates(zone) {
 		sum += min(rate, float64(s.Zones[from].Out))
 	}
+	if limit := s.Zones[zone].Limit; limit > 0 {
+		sum = min(sum, float64(limit))
+	}
 	return min(sum, float64(s.Zones[zone].In))
 }
 

@@ -67,7 +67,7 @@ func (net *Network) fillSeries(r *report.Result) {
 		r.Series[name] = perSecond(net.traffic.bySource[i])
 	}
 	for l, bytes := range net.traffic.links {
-		if l < 2*len(net.topo.Nodes) || bytes == 0 {
+		if l < 2*len(net.topo.Nodes) || bytes == 0 || net.isCreditLink(int32(l)) {
 			continue
 		}
 		name := net.linkName(int32(l))

@@ -40,6 +40,7 @@ const (
 	EventTagResolved // the registry has told which manifest it is to get
 	EventPullAgain   // it requests Blob again after a failure
 	EventStoreOpened // the store can take Blob
+	EventCreditUsed  // bytes from outside the zone wait for credit; Xfer of them came on the last one
 	EventVerified    // Blob was checked as a whole
 
 	// Events from the mesh.

@@ -34,6 +34,9 @@ type Network struct {
 	widest  []float64 // highest capacity that each link has had
 	blocked []int     // number of faults that block the link
 	traffic traffic
+
+	credits     []credit // by node
+	openCredits []*credit
 }
 
 // Command starts or stops a flow at a given time.
@@ -51,6 +54,7 @@ const (
 	StartFlow   CommandOp = iota
 	StopFlow              // up to Size more bytes have left the sender, and are lost
 	ExtendFlow            // its sender has got more of an arriving piece: all up to Size
+	AllowBytes            // the node Dst may take Size bytes from outside its zone, for the time PassTime
 	checkFlow             // end it if it still waits for more than the first Size bytes of an arriving piece
 	reportFlows           // tell the receivers of all slow flows how far these are
 )
@@ -130,7 +134,7 @@ const Never = swarm.Time(math.MaxInt64)
 func newNetwork(t *Topology, width swarm.Time) *Network {
 	n, z := len(t.Nodes), len(t.Scenario.Zones)
 	net := &Network{
-		topo: t, solver: newSolver(2*n + 2*z + 1 + z*z + n + 1), cancelled: map[uint64]bool{}, kept: map[pieceAt]int64{}, width: width,
+		topo: t, solver: newSolver(2*n + 2*z + 1 + z*z + 2*n + 1), cancelled: map[uint64]bool{}, kept: map[pieceAt]int64{}, width: width,
 		commands: newCalendar(width, func(c *Command) swarm.Time { return c.At }),
 	}
 	net.solver.tolerance = float64(t.Scenario.Network.Tolerance)
@@ -163,6 +167,7 @@ func newNetwork(t *Topology, width swarm.Time) *Network {
 		net.solver.setCap(int32(l), net.caps[l])
 	}
 	net.widest = slices.Clone(net.caps)
+	net.blockCredits()
 	net.dead = make([]bool, n)
 	net.traffic = newTraffic(t, len(net.caps))
 	return net
@@ -207,6 +212,9 @@ func (net *Network) pathVia(links []int32, src, via, dst int32) []int32 {
 		links, src = append(net.linksToZone(links, src, via), net.Downlink(via)), via
 	}
 	links = net.linksToZone(links, src, dst)
+	if !math.IsInf(net.topo.ZoneLimit(src, dst), 1) {
+		links = append(links, net.creditLink(dst))
+	}
 	if !math.IsInf(net.caps[net.processors()], 1) {
 		links = append(links, net.processors())
 	}
@@ -272,6 +280,9 @@ func (net *Network) next() (swarm.Time, bool) {
 	if len(net.endings) > 0 && net.endings[0].at < at {
 		at, ok = net.endings[0].at, true
 	}
+	if _, end := net.firstCredit(); end < at {
+		at, ok = end, true
+	}
 	return at, ok
 }
 
@@ -291,14 +302,18 @@ func (net *Network) run(w int64) {
 		if len(left) > 0 && left[0].At < at {
 			at, cmd = left[0].At, true
 		}
-		if at >= end {
+		credit, creditEnd := net.firstCredit()
+		if min(at, creditEnd) >= end {
 			break
 		}
-		net.now = max(net.now, at)
-		if cmd {
+		net.now = max(net.now, min(at, creditEnd))
+		switch {
+		case creditEnd < at:
+			net.closeCredit(credit)
+		case cmd:
 			net.execute(left[0])
 			left = left[1:]
-		} else {
+		default:
 			net.stretchEnded(net.endings[0].flow)
 		}
 		net.updateRates()
@@ -315,6 +330,9 @@ func (net *Network) execute(c *Command) {
 	switch c.Op {
 	case reportFlows:
 		net.reportProgress()
+		return
+	case AllowBytes:
+		net.openCredit(c.Dst, c.Size, c.PassTime)
 		return
 	case ExtendFlow:
 		if i := net.findFlow(c.Src, c.Key); i >= 0 {
@@ -361,6 +379,7 @@ func (net *Network) execute(c *Command) {
 	}
 	net.beginStretch(i)
 	net.scheduleReport()
+	net.askForCredit(fl.Dst)
 	if fl.Src >= 0 {
 		net.emit(Event{At: net.now.Add(net.topo.OneWay(fl.Src, fl.Dst)), Node: fl.Dst, From: fl.Src, Kind: EventPieceStarted, Xfer: fl.Key})
 	}
@@ -391,6 +410,7 @@ func (net *Network) updateRates() {
 	for _, i := range net.solver.solve() {
 		net.setRate(i, net.solver.rate(i))
 	}
+	net.countCredits()
 }
 
 // setRate changes the rate of a flow from now on.

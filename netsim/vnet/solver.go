@@ -6,8 +6,8 @@ import (
 )
 
 // maxPath is the most links that a flow crosses: uplink, pipe out of a zone, pair pipe, pipe into
-// a zone and downlink, all twice if a third node forwards it, and the processors.
-const maxPath = 11
+// a zone and downlink, all twice if a third node forwards it, the processors and the credit.
+const maxPath = 12
 
 // solver shares the capacity of links among flows by max-min fairness: a flow can get more only if
 // it takes from another flow that has no more than itself.

@@ -63,6 +63,7 @@ func nodeRefusals(s *spec.Scenario) []refusal {
 		list = append(list,
 			refusal{!gossip.ValidZone(z.Name), at + "name", "a node takes only lower-case letters, digits, '.', '-' and '_'"},
 			refusal{z.Limits != spec.Limits{}, at + "limits", "the nodes run without rate limits"},
+			refusal{z.Limit > 0, at + "zone_limit", "the nodes run without rate limits"},
 			refusal{z.SeedLimits != spec.Limits{}, at + "seed_limits", "the nodes run without rate limits"},
 		)
 	}

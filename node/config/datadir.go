@@ -26,6 +26,7 @@ const (
 	PullsFile    = "pulls"        // the pulls of the last 30 days; JSON lines, mode 0600
 	TotalsFile   = "totals"       // bytes and pulls of each hour of the last 30 days; JSON, mode 0600
 
+	ZoneLimitFile   = "zone-limit"   // what 'meshd limits --zone' has made of the zone's rate limit; JSON, mode 0600
 	FileReadsFile   = "file-reads"   // which stored files without a digest a second read has confirmed; JSON, mode 0600
 	BucketNamesFile = "bucket-names" // old blobs in a seed's bucket that unlisted registries may have, mode 0600
 

@@ -20,6 +20,7 @@ import (
 	"github.com/meshd-project/meshd/node/mesh/bootstrap"
 	"github.com/meshd-project/meshd/node/mesh/p2p"
 	"github.com/meshd-project/meshd/node/mesh/topology"
+	"github.com/meshd-project/meshd/node/mesh/zonelimit"
 	"github.com/meshd-project/meshd/node/mesh/zonesource"
 	"github.com/meshd-project/meshd/seed/preheat"
 	"github.com/meshd-project/meshd/seed/storage"
@@ -90,6 +91,14 @@ func (c *Config) Validate() error {
 }
 
 func (c *Config) validateZone(report reportFunc) {
+	if err := zonelimit.Check(c.Exchange.ZoneLimit); err != nil {
+		report("zone-limit", "%v", err)
+	}
+	for _, r := range c.Origin.Registries {
+		if r.Zone != "" && !gossip.ValidZone(r.Zone) {
+			report("registry", "%s: zone %q: want 1 to 63 of a-z, 0-9, '.', '-', '_'", r.Host, r.Zone)
+		}
+	}
 	if c.Zone != "" && !gossip.ValidZone(c.Zone) {
 		hint := ""
 		if lower := strings.ToLower(c.Zone); gossip.ValidZone(lower) {

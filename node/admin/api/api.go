@@ -25,6 +25,7 @@ import (
 	"github.com/meshd-project/meshd/node/admin/history"
 	"github.com/meshd-project/meshd/node/backend"
 	"github.com/meshd-project/meshd/node/mesh/p2p"
+	"github.com/meshd-project/meshd/node/mesh/zonelimit"
 	"github.com/meshd-project/meshd/seed/keep"
 	"github.com/meshd-project/meshd/seed/notify"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -37,15 +38,16 @@ var log = logging.Logger("meshd/api")
 type API struct {
 	*doctor.Node // parts that the checks of the node use too
 
-	MeshKeys *p2p.Keyring
-	Gossip   *gossip.Gossip
-	DHT      *dht.DHT
-	History  *history.History
-	Pulled   *history.Pulls
-	Limits   *pace.Limits
-	Watch    *fleet.Watch
-	Census   *fleet.Census
-	Tags     *tags.Tags
+	MeshKeys  *p2p.Keyring
+	Gossip    *gossip.Gossip
+	DHT       *dht.DHT
+	History   *history.History
+	Pulled    *history.Pulls
+	Limits    *pace.Limits
+	ZoneLimit *zonelimit.Limit
+	Watch     *fleet.Watch
+	Census    *fleet.Census
+	Tags      *tags.Tags
 
 	Mirror   *mirror.Mirror
 	Clients  *clientmetrics.Metrics

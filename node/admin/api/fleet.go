@@ -38,6 +38,7 @@ func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 	out := fleet.Answer{
 		Host: a.Config.DisplayName(), Version: a.Config.Version, Zone: a.Zone.Name, Seed: a.Config.Seed, Day: h.Day, Month: h.Month, Trouble: a.troubles(h),
 	}
+	out.ZoneLimit = a.Limits.Zone.Rate()
 	now := time.Now()
 	out.DayByZone = a.History.Totals.ByZone(24*time.Hour, now)
 	out.MonthByZone = a.History.Totals.ByZone(history.Keep, now)
@@ -67,6 +68,7 @@ func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 func (a *API) traffic() *fleet.Traffic {
 	t, limits, speeds := fleet.NewTraffic(a.History.Steps(time.Now())), a.limits(), a.Exchange.PeerSpeeds()
 	t.Download, t.Upload, t.Origin = int64(limits.Download), int64(limits.Upload), int64(limits.Origin)
+	t.ZoneLimit = int64(limits.Zone)
 	t.KeepInZone, t.WaitForPeers = a.Config.Exchange.KeepInZone, a.Config.Exchange.WaitForPeers
 	for _, h := range a.Topology.Hosts() {
 		if h.Zone == a.Zone.Name {

@@ -43,6 +43,8 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	m.gauge("meshd_seed_failing_registries", "Registries from which this seed cannot read.", len(c.api.Reads.Failing()))
 	m.bytes(s)
 	m.zoneBytes(s.Zone, history.ZoneBytesOf(s.Status))
+	m.send(prometheus.GaugeValue, "meshd_zone_limit_bytes_per_second", "Rate limit of the whole zone, as this node applies it. 0 means no limit.",
+		float64(c.api.Limits.Zone.Rate()), "mesh_zone", s.Zone)
 	m.store(s.Store)
 	m.evictions(c.api.Store.Evictions())
 	m.counter("meshd_store_rehashed_bytes_total",

@@ -108,6 +108,8 @@ type Answer struct {
 
 	Outdated []Outdated `json:"outdated,omitempty"`
 
+	ZoneLimit int64 `json:"zone_limit,omitempty"` // in force on the host, in bytes a second; 0: none
+
 	DayByZone   history.ByZone `json:"day_by_zone,omitempty"`
 	MonthByZone history.ByZone `json:"month_by_zone,omitempty"`
 }

@@ -14,11 +14,12 @@ const maxSteps = 120
 type Traffic struct {
 	StepSeconds int64  `json:"step_seconds"`
 	Steps       []Step `json:"steps"`
-	Near        int64  `json:"near"`     // of the fastest peer in the host's zone
-	Far         int64  `json:"far"`      // of the fastest peer in another zone
-	Download    int64  `json:"download"` // the node's limit
-	Upload      int64  `json:"upload"`   // the node's limit
-	Origin      int64  `json:"origin"`   // the node's limit
+	Near        int64  `json:"near"`                 // of the fastest peer in the host's zone
+	Far         int64  `json:"far"`                  // of the fastest peer in another zone
+	Download    int64  `json:"download"`             // the node's limit
+	Upload      int64  `json:"upload"`               // the node's limit
+	Origin      int64  `json:"origin"`               // the node's limit
+	ZoneLimit   int64  `json:"zone_limit,omitempty"` // the limit of the node's zone
 	// These settings of the node change where its bytes come from.
 	KeepInZone   bool `json:"keep_in_zone,omitempty"`
 	WaitForPeers bool `json:"wait_for_peers,omitempty"`

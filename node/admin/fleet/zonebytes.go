@@ -17,6 +17,9 @@ type ZoneBytes struct {
 	Incomplete bool   `json:"incomplete"`
 	Day        Saving `json:"day"`   // the last 24 hours
 	Month      Saving `json:"month"` // the last 30 days
+	// Limits are the different rate limits for the zone that its hosts apply, in bytes a second and
+	// in rising order. 0 is no limit. If the hosts agree, there is one. If none has a limit, there is none.
+	Limits []int64 `json:"limits,omitempty"`
 }
 
 // Saving compares the bytes that entered a zone in some time with those that its clients got.
@@ -43,6 +46,7 @@ func SumZoneBytes(hosts []Host, unlisted []string) []ZoneBytes {
 	type sum struct {
 		hosts      int
 		incomplete bool
+		limits     []int64
 		day, month history.ZoneBytes
 	}
 	sums := make(map[string]*sum)
@@ -60,6 +64,8 @@ func SumZoneBytes(hosts []Host, unlisted []string) []ZoneBytes {
 		of(h.Zone).hosts++
 		if h.Silent != "" {
 			of(h.Zone).incomplete = true
+		} else {
+			of(h.Zone).limits = append(of(h.Zone).limits, h.ZoneLimit)
 		}
 		for zone, n := range h.DayByZone {
 			of(zone).day = of(zone).day.Plus(n)
@@ -71,8 +77,12 @@ func SumZoneBytes(hosts []Host, unlisted []string) []ZoneBytes {
 	var out []ZoneBytes
 	for _, zone := range slices.Sorted(maps.Keys(sums)) {
 		s := sums[zone]
+		slices.Sort(s.limits)
+		if !slices.ContainsFunc(s.limits, func(limit int64) bool { return limit > 0 }) {
+			s.limits = nil
+		}
 		out = append(out, ZoneBytes{
-			Zone: zone, Hosts: s.hosts, Incomplete: s.incomplete,
+			Zone: zone, Hosts: s.hosts, Incomplete: s.incomplete, Limits: slices.Compact(s.limits),
 			Day: newSaving(s.day, s.incomplete), Month: newSaving(s.month, s.incomplete),
 		})
 	}

@@ -14,7 +14,7 @@ import (
 func TestControlTrafficCountsTowardsLimits(t *testing.T) {
 	for _, direction := range []string{"in", "out"} {
 		synctest.Test(t, func(t *testing.T) {
-			l := pace.NewLimits(1e6, 1e6, 0)
+			l := pace.NewLimits(1e6, 1e6, 0, 0)
 			c, charged, other := controlTraffic{limits: l}, l.Download, l.Upload
 			if direction == "out" {
 				charged, other = other, charged
