@@ -87,6 +87,7 @@ func loads(s *spec.Scenario, c *Case, mesh bool) []load {
 			readers = cmp.Or(z.SeedLimits.Origin, z.SeedLimits.Download) * quantity.Rate(c.Seeds[i])
 		}
 		all = append(all, load{bytes: lacks, rate: z.Limits.Download}, load{bytes: t.Between[len(s.Zones)][i], rate: readers})
+		all = append(all, load{bytes: t.In[i], rate: z.Limit})
 	}
 	return all
 }

@@ -159,11 +159,24 @@ func (s *survey) writeZones(f *scenarioFile) {
 		f.putRate("    out", out)
 		f.putLimits("    limits", s.hostLimits(z.Name))
 		f.putLimits("    seed_limits", s.withRole(z.Name, pullingSeed, untriedSeed, separateSeed).limits())
+		s.writeZoneLimit(f, z.Name)
 		f.put("", "    assumed:")
 		f.putGuess("      link", link)
 		f.putGuess("      in", in)
 		f.putGuess("      out", out)
 	}
+}
+
+// writeZoneLimit writes the limit of a zone, if it has one.
+func (s *survey) writeZoneLimit(f *scenarioFile, zone string) {
+	limit := s.zoneLimit(zone)
+	if limit == 0 {
+		return
+	}
+	if home, _ := s.home(); home == zone {
+		f.put("", "%sThe plan takes the registry to be in zone %s, and does not apply the zone's limit to it.", warningPrefix, zoneName(zone))
+	}
+	f.put(measured, "    zone_limit: %s", mbits(limit))
 }
 
 // writeSeeds writes how many seeds of a zone are among its hosts, and how many come in addition.

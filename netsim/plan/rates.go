@@ -135,6 +135,15 @@ func (s *survey) egress() rate {
 	return newRate(s.Hosts.seen(flow.origin), full, readers.fastestLink() > clearly*full, assumedEgress)
 }
 
+// zoneLimit returns the highest limit for a zone that one of its hosts applies; 0 if none has one.
+func (s *survey) zoneLimit(zone string) (limit float64) {
+	inside, _ := s.hostsIn(zone)
+	for _, h := range inside {
+		limit = max(limit, h.Traffic.ZoneLimit)
+	}
+	return limit
+}
+
 // hostLimits returns the rate limits that stand for the hosts of a zone. Seeds among the hosts count
 // too, because a plan also tries them as ordinary hosts.
 func (s *survey) hostLimits(zone string) limits {

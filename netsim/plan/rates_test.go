@@ -58,6 +58,18 @@ func TestSmallPullsDoNotMakeLinksLookSlow(t *testing.T) {
 	}
 }
 
+func TestZoneLimitIsNotTakenForTheLink(t *testing.T) {
+	inB := transfer(10, true, 0.5, 0.5, 0)
+	inB.ZoneLimit = 1e6
+	p, text := twoSites(t, transfer(10, true, 0, 0, 50), transfer(10, true, 50, 0, 0), inB)
+	if s := parse(t, text); s.Zones[1].Limit != 1e6 || s.Zones[1].In != assumedZoneLink || s.Zones[0].Limit != 0 {
+		t.Errorf("want a limit for zone b, and no speed of its link:\n%s", text)
+	}
+	if c := p.AsItIs; c.LastS < 23 || c.LastS > 28 {
+		t.Errorf("24 MB take %.1f s at 1 MB/s", c.LastS)
+	}
+}
+
 func TestOriginLimitOfASeedSlowsOnlyTheMesh(t *testing.T) {
 	seed := transfer(10, true, 0, 0, 1)
 	seed.Origin = 1e6

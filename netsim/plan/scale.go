@@ -94,6 +94,7 @@ func narrowForNAT(small, whole *spec.Scenario) {
 		default:
 			few, all = few+quantity.Rate(z.Hosts), all+hosts
 			z.In, z.Out = z.In*kept, z.Out*kept
+			z.Limit *= kept
 		}
 	}
 	for i := range small.Zones {

@@ -11,8 +11,9 @@ type traffic struct {
 	Steps     []step
 	Near, Far float64
 	limits
-	KeepInZone   bool `json:"keep_in_zone"`
-	WaitForPeers bool `json:"wait_for_peers"`
+	ZoneLimit    float64 `json:"zone_limit"`
+	KeepInZone   bool    `json:"keep_in_zone"`
+	WaitForPeers bool    `json:"wait_for_peers"`
 }
 
 // limits are the rate limits of a node. 0 is no limit.
@@ -138,13 +139,31 @@ func (hs hosts) full(pick func(flow) int64, counts func(at int64, rate float64) 
 	return highest
 }
 
-// heldBack reports whether a host received as fast in a step as one of its limits allows.
+// heldBack reports whether a host received as fast in a step as one of its limits allows, or its
+// zone as fast as the zone's limit allows.
 func (hs hosts) heldBack(at int64) bool {
 	return slices.ContainsFunc(hs, func(h host) bool {
 		all, _ := hosts{h}.steady(at, flow.all)
 		origin, _ := hosts{h}.steady(at, flow.origin)
 		return reaches(all, h.Traffic.Download) || reaches(origin, h.Traffic.Origin)
-	})
+	}) || hs.reachZoneLimit(at)
+}
+
+// reachZoneLimit reports whether the hosts of some zone together imported as fast in a step as its
+// limit allows.
+func (hs hosts) reachZoneLimit(at int64) bool {
+	limited := map[string]hosts{}
+	for _, h := range hs {
+		if h.Traffic.ZoneLimit > 0 {
+			limited[h.Zone] = append(limited[h.Zone], h)
+		}
+	}
+	for _, inside := range limited {
+		if imported, _ := inside.steady(at, flow.imported); reaches(imported, inside[0].Traffic.ZoneLimit) {
+			return true
+		}
+	}
+	return false
 }
 
 // uploadHeldBack reports whether a host's upload limit may have set a rate in a step. A sender does
