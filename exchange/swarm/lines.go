@@ -123,8 +123,8 @@ func (im *imports) warmLinesSuffice(p PieceIndex) bool {
 		if !hasWarmLine || !n.hasWhole(p) || im.state(n.peer) >= paused {
 			return false
 		}
-		path := im.source(n.peer).path
-		return ours < path.bytesIn(importTrips*path.rtt) && path.took < startTrips*path.rtt
+		s := im.source(n.peer)
+		return ours < s.path.bytesIn(importTrips*s.path.rtt) && s.path.took < startTrips*s.path.rtt && im.mayLeave(p, s)
 	})
 }
 
