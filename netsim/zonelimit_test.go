@@ -106,13 +106,7 @@ func (w *world) busiestImporter() int32 {
 		if h.dead {
 			return -1
 		}
-		n := len(h.origin.fetches)
-		for _, r := range h.requests {
-			if w.Topo.ZoneOf[r.to] != 0 {
-				n++
-			}
-		}
-		return n
+		return len(h.origin.fetches) + h.countImports()
 	}
 	return slices.MaxFunc(w.Topo.Zones[0], func(a, b int32) int { return transfers(a) - transfers(b) })
 }
@@ -163,6 +157,9 @@ func TestZoneKeepsToItsLimit(t *testing.T) {
 			if least < wantLeast*c.limit || most > 1.1*c.limit {
 				t.Errorf("want %.1f to 1.1 of the limit", wantLeast)
 			}
+			if c.limit >= 1e6 && r.LongestWaitS >= 10 {
+				t.Error("some clients give up after 10 s without a byte")
+			}
 			if extra > float64(lost)+0.01 || r.Failed > 0 || r.Quarantines > 0 {
 				t.Errorf("%d pieces were lost, %d pulls failed, %d peers were blamed", lost, r.Failed, r.Quarantines)
 			}
@@ -198,4 +195,42 @@ layers: [{size: 100MB}]`, Options{})
 	if took := slowest(t, r, "site"); took > 30 {
 		t.Errorf("the site needs %.1f s: the limit allows 10 s, and its peer 100 s", took)
 	}
+}
+
+// Real pieces cross the link as soon as they are requested, and wait for credit in the buffers of the
+// kernel. So the zone must not request more at a time than its ten seconds have room for.
+func TestLimitedZoneRequestsLittleAtATime(t *testing.T) {
+	for _, hosts := range []int{1, 30} {
+		c := limitedSite{seed: 1, limit: 4e6, hosts: hosts, source: "warm hq", layers: 1, seconds: 12, rtt: 80}
+		w, err := newWorld(c.scenario(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		most := 0
+		for at := time.Duration(0); at < 5*time.Second; at += 50 * time.Millisecond {
+			w.Schedule(vnet.PullStart.Add(at), func(swarm.Time) {
+				pieces := 0
+				for _, i := range w.Topo.Zones[0] {
+					pieces += w.hosts[i].countImports()
+				}
+				most = max(most, pieces)
+			})
+		}
+		if err := w.play(t.Context(), Options{}); err != nil {
+			t.Fatal(err)
+		}
+		if bytes := float64(most * swarm.MinPieceSize); most == 0 || bytes > c.limit {
+			t.Errorf("%d hosts: %d pieces are requested at a time, want the bytes of a second at most", hosts, most)
+		}
+	}
+}
+
+// countImports counts the requests of a host to other zones.
+func (h *host) countImports() (n int) {
+	for _, r := range h.requests {
+		if h.w.Topo.ZoneOf[r.to] != h.w.Topo.ZoneOf[h.id] {
+			n++
+		}
+	}
+	return n
 }

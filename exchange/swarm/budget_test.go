@@ -95,3 +95,53 @@ func TestSessionOutlastsAWaitForTheBudget(t *testing.T) {
 		t.Error("clients are told to give up")
 	}
 }
+
+// passWithBudget lets some seconds pass, in which a neighbour says that the budget is spent if spent is
+// set. In each second the core also gets the events that each returns.
+func (s *script) passWithBudget(seconds int64, spent bool, each func(second int64) []Event) (acts []Action) {
+	s.step(Member{ID: "importer", Zone: "a"})
+	for second := range seconds {
+		events := each(second)
+		if spent {
+			events = append(events, Received{From: "importer", Msg: BudgetSpent{}})
+		}
+		for _, ev := range events {
+			acts = append(acts, s.step(ev)...)
+		}
+		acts = append(acts, s.pass(time.Second)...)
+	}
+	return acts
+}
+
+func countActions[A Action](acts []Action) int {
+	return countIf(acts, func(a Action) bool { _, ok := a.(A); return ok })
+}
+
+func TestImportThatWaitsForTheBudgetIsNotGivenUp(t *testing.T) {
+	for _, spent := range []bool{false, true} {
+		s := newScript(t)
+		s.importFrom(4<<20, Member{ID: "office", Zone: "b", Seed: true, RTT: 30 * time.Millisecond})
+		s.step(Received{From: "office", Msg: Have{Digest: s.d, Pieces: []Units{{First: 0, Count: 8}}}})
+		acts := s.passWithBudget(10, spent, func(int64) []Event { return nil })
+		if cancelled := countActions[CancelPiece](acts); (cancelled == 0) != spent {
+			t.Errorf("budget spent: %t, and %d requests are cancelled", spent, cancelled)
+		}
+	}
+}
+
+func TestConnectionThatWaitsForTheBudgetIsNotReplaced(t *testing.T) {
+	const size = 8 << 20
+	for _, spent := range []bool{false, true} {
+		s := newScript(t)
+		s.want(size)
+		s.step(Held{Digest: s.d, Size: size, Have: NewBitmap(LayoutOf(size).Pieces())})
+		s.pass(time.Second)
+		s.step(OriginSized{Digest: s.d, Fetch: 1, Size: size, Ranges: true})
+		acts := s.passWithBudget(20, spent, func(second int64) []Event {
+			return []Event{OriginProgressed{Digest: s.d, Fetch: 1, Bytes: second * 2000}}
+		})
+		if again := countActions[FetchOrigin](acts); (again == 0) != spent {
+			t.Errorf("budget spent: %t, and %d more requests go to the origin", spent, again)
+		}
+	}
+}
