@@ -1,6 +1,8 @@
 package swarm
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -142,6 +144,22 @@ func TestConnectionThatWaitsForTheBudgetIsNotReplaced(t *testing.T) {
 		})
 		if again := countActions[FetchOrigin](acts); (again == 0) != spent {
 			t.Errorf("budget spent: %t, and %d more requests go to the origin", spent, again)
+		}
+	}
+}
+
+// In a large mesh, most hosts that wait for an importer are not its neighbours.
+func TestNoticeOfASpentBudgetIsPassedOnInALargeMesh(t *testing.T) {
+	for hops, passedOn := range map[uint8]bool{0: true, maxHops: false} {
+		s := newScript(t, "importer", "neighbour")
+		for i := range s.c.cfg.AskAll {
+			s.step(Member{ID: PeerID(fmt.Sprint(i)), Zone: "a"})
+		}
+		s.want(-1)
+		s.step(Received{From: "neighbour", Msg: Hello{Digest: s.d, Size: -1, Want: true}})
+		acts := s.step(Received{From: "importer", Msg: BudgetSpent{Hops: hops}})
+		if slices.Contains(acts, Action(Send{To: "neighbour", Msg: BudgetSpent{Hops: hops + 1}})) != passedOn {
+			t.Errorf("after %d hops: %v", hops, acts)
 		}
 	}
 }
