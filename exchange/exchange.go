@@ -252,7 +252,7 @@ func (x *Exchange) receive(ctx context.Context, from peer.ID, m swarm.Message) {
 	case swarm.Insist:
 		x.storage.introduceBlob(m.Digest)
 	case swarm.Refuse:
-		if p := x.pulls.get(m.Digest); p != nil && m.Kind != swarm.OriginNearer {
+		if p := x.pulls.get(m.Digest); p != nil && m.Kind != swarm.OriginNearer && m.Kind != swarm.OriginAskerNearer {
 			p.origins.refusedBy(from, m)
 		}
 	}

@@ -73,22 +73,18 @@ func TestPullSurvivesFailingPeer(t *testing.T) {
 }
 
 // The only seed hangs in the middle of a blob. The hosts read the rest once, and do not wait until the
-// connections to the seed are closed. An earlier pull has shown how fast the registry is. Without that,
-// hosts whose pieces come slowly cannot tell that their clients are late, and wait for up to 10 s.
+// connections to the seed are closed.
 func TestHostsGoOnWithoutHangingSeed(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
-	const size, earlierSize = 32 * harness.MiB, 8 * harness.MiB
+	const size = 32 * harness.MiB
 	m := harness.NewMesh(t, harness.SeedIn("east"), harness.NodeIn("east"), harness.NodeIn("east"))
 	seed, hosts := m.Nodes[0], m.Nodes[1:]
 	b := m.Registry.PushBlob(t, "library/source", 1, size)
-	earlier := m.Registry.PushBlob(t, "library/source", 2, earlierSize)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	_, err := harness.Fetch(ctx, hosts[1].BlobURL(earlier), earlier.Hash)
-	harness.Must(t, err)
 	// Not a low rate: a host would race the seed, and win if the registry became fast just then.
-	m.Registry.Proxy.SetBehaviour(harness.Behaviour{PauseAfter: earlierSize + size/4, Pause: patience})
+	m.Registry.Proxy.SetBehaviour(harness.Behaviour{PauseAfter: size / 4, Pause: patience})
 	var pulls errgroup.Group
 	for _, n := range hosts {
 		pulls.Go(func() error {
@@ -99,7 +95,7 @@ func TestHostsGoOnWithoutHangingSeed(t *testing.T) {
 	harness.Must(t, waitReceived(ctx, t, hosts[0], size/8))
 	harness.Must(t, seed.Cmd.Process.Signal(syscall.SIGSTOP))
 	m.Registry.Proxy.SetBehaviour(harness.Behaviour{})
-	err = pulls.Wait()
+	err := pulls.Wait()
 	harness.Must(t, seed.Cmd.Process.Signal(syscall.SIGCONT))
 	harness.Must(t, err)
 	if read := hosts[0].Status(t).BytesIn.Origin + hosts[1].Status(t).BytesIn.Origin; read >= size {

@@ -34,7 +34,7 @@ type ask struct {
 }
 
 // handle answers a request: the seed fetches the blob or refuses. It fetches for another zone only
-// if it is among the seeds that are nearest to the origin (see distance.go).
+// if it is among the nodes that are nearest to the origin (see distance.go).
 func (as *asks) handle(a ask) {
 	b := as.b
 	from := a.from.ID
@@ -82,15 +82,15 @@ func (as *asks) begin(a ask, forZone bool) bool {
 		b.startSession(session{kind: ranges, class: Background, forPeers: true, requester: a.from.ID}, a.Origin, -1)
 		return true
 	}
-	b.measureDistance(a.Origin, as.members.allSeeds())
+	b.measureDistance(a.Origin, as.readersFor(a.from))
 	if a.from.Zone != as.cfg.Zone && !a.insists {
-		if as.awaitsDistances(a.Origin) {
+		if as.awaitsDistances(as.readersFor(a.from), a.Origin) {
 			as.waiting = append(slices.DeleteFunc(as.waiting, func(w ask) bool { return w.from == a.from }), a)
 			b.scheduleTicks()
 			return false
 		}
-		if !as.readsFor(a.from, a.Origin) {
-			as.send(a.from.ID, Refuse{Digest: b.digest, Kind: OriginNearer})
+		if why := as.leavesTo(a.from, a.Origin); why != 0 {
+			as.send(a.from.ID, Refuse{Digest: b.digest, Kind: why})
 			return false
 		}
 	}
@@ -123,7 +123,10 @@ func (as *asks) handleWithdraw(from *member) {
 
 // answerWaiting answers the requests that need not wait any longer.
 func (as *asks) answerWaiting() {
-	if len(as.waiting) == 0 || !as.b.state.wanted() && as.awaitsDistances(as.waiting[0].Origin) {
+	if len(as.waiting) == 0 {
+		return
+	}
+	if first := as.waiting[0]; !as.b.state.wanted() && as.awaitsDistances(as.readersFor(first.from), first.Origin) {
 		return
 	}
 	waiting := as.waiting

@@ -11,6 +11,7 @@ type discovery struct {
 	beganAt     Time          // when the search began
 	inZone      bool          // other zones are left out: see keepinzone.go
 	askedDriver bool          // the driver was asked for providers, in this session
+	nearer      bool          // a seed has left the blob to our zone, which is nearer to the origin
 	insisted    bool          // seeds were asked again, in this session
 	hurried     bool          // the driver was asked for an urgent search, in this session
 	searching   bool          // FindProviders is under way
@@ -40,6 +41,7 @@ func (ds *discovery) reset() {
 	ds.left = nil
 	ds.queries = nil
 	ds.askedDriver = false
+	ds.nearer = false
 	ds.insisted = false
 	ds.hurried = false
 	ds.wrongReads = 0
@@ -162,6 +164,9 @@ func (ds *discovery) askSeed(m *member) {
 	b := ds.b
 	needsWhole := !b.kind.onlyRanges() && !b.origin.ref.Zero()
 	if needsWhole && m != ds.me && !ds.asked(m.ID, true) {
+		if ds.lacksSeed(ds.me) && b.cells.isScout() {
+			b.measureDistance(b.origin.ref, []*member{m})
+		}
 		ds.askSeedFor(m, 0, 0)
 	}
 }
@@ -292,8 +297,9 @@ func (ds *discovery) handleRefuse(from PeerID, why OriginErrorKind) {
 	ds.retryAt = ds.now.Add(refusalMemory)
 	if !slices.Contains(ds.refused, from) {
 		ds.refused = append(ds.refused, from)
-		if why == OriginNearer && !ds.insisted {
+		if (why == OriginNearer || why == OriginAskerNearer) && !ds.insisted {
 			ds.passed = append(ds.passed, from)
+			ds.nearer = ds.nearer || why == OriginAskerNearer
 		}
 	}
 	ds.b.work()
@@ -308,10 +314,11 @@ func (ds *discovery) recallSeed(id PeerID) {
 	}
 }
 
-// insist is for seeds that have left the blob to better placed ones. If no willing seed remains, it
-// asks them again.
+// insist is for seeds that have left the blob to better placed nodes. It asks them again if no willing
+// seed remains, unless this host is better placed and can read the origin.
 func (ds *discovery) insist() {
-	if len(ds.passed) == 0 || len(ds.willingSeeds()) > 0 {
+	readsItself := ds.nearer && ds.b.origin.works() && !ds.me.Unreachable
+	if len(ds.passed) == 0 || readsItself || len(ds.willingSeeds()) > 0 {
 		return
 	}
 	for _, id := range ds.passed {

@@ -9,7 +9,8 @@ import (
 // registry read it, because the bytes pass their zone anyway. If the registry is equally far from
 // all, the nodes in zones that want the blob read it. So such a node measures its round trip to a
 // registry when it first needs a blob from there (ProbeOrigin), and tells the others
-// (OriginDistance). A zone that has not told its distance counts as far.
+// (OriginDistance). A zone that has not told its distance counts as far. The hosts of a zone without
+// a seed tell the seeds too, which leave the registry to them if they are clearly nearer.
 
 // distances is how far one registry is from the zones.
 type distances struct {
@@ -42,6 +43,11 @@ const (
 )
 
 func (e *env) isFar(m *member) bool { return m.Zone != e.cfg.Zone }
+
+// lacksSeed reports whether the zone of a member has no seed.
+func (e *env) lacksSeed(m *member) bool {
+	return !slices.ContainsFunc(e.members.allSeeds(), func(seed *member) bool { return seed.Zone == m.Zone })
+}
 
 func (e *env) distancesTo(ref OriginRef) *distances { return &e.origins.of(ref.Registry).distances }
 
@@ -83,10 +89,11 @@ func (b *blob) handleDistance(e OriginProbed) {
 		return
 	}
 	ds.own = e.RTT
+	seedless := b.lacksSeed(b.me)
 	for _, m := range b.members.all {
-		bothSeeds := m.Seed && b.me.Seed
+		comparesWithSeed := m.Seed && (b.me.Seed || seedless)
 		neighbouringHosts := !m.Seed && !b.me.Seed && m.neighbourhoods != nil
-		if b.isFar(m) && (bothSeeds || neighbouringHosts) {
+		if b.isFar(m) && (comparesWithSeed || neighbouringHosts) {
 			b.send(m.ID, OriginDistance{Digest: b.digest, Origin: e.Origin, RTT: ds.own})
 		}
 	}
@@ -144,15 +151,30 @@ func (e *env) measures(ref OriginRef) bool {
 }
 
 // awaitsDistances reports whether this seed still waits for its first measurement of a registry, or
-// for those of other seeds.
-func (e *env) awaitsDistances(ref OriginRef) bool {
+// for those of other nodes.
+func (e *env) awaitsDistances(nodes []*member, ref OriginRef) bool {
 	unknown := func(m *member) bool { return e.distanceOf(m, ref) == 0 }
-	return e.measures(ref) || e.now < e.distancesTo(ref).settledAt && slices.ContainsFunc(e.members.allSeeds(), unknown)
+	return e.measures(ref) || e.now < e.distancesTo(ref).settledAt && slices.ContainsFunc(nodes, unknown)
 }
 
-// readsFor reports whether this seed is among those that read from a registry for a peer of another
-// zone.
-func (e *env) readsFor(asker *member, ref OriginRef) bool {
-	nearest := e.nearest(e.members.allSeeds(), ref)
-	return slices.Contains(nearest, e.me) && !slices.ContainsFunc(nearest, func(m *member) bool { return m.Zone == asker.Zone })
+// readersFor returns the nodes that could read for a peer: the seeds, and the peer if its zone has none.
+func (e *env) readersFor(asker *member) []*member {
+	if !e.lacksSeed(asker) {
+		return e.members.allSeeds()
+	}
+	return append(slices.Clone(e.members.allSeeds()), asker)
+}
+
+// leavesTo returns whether this seed leaves a registry to other seeds (OriginNearer) or to the zone of a
+// peer (OriginAskerNearer). It returns 0 if the seed reads for that peer, which is in another zone.
+func (e *env) leavesTo(asker *member, ref OriginRef) OriginErrorKind {
+	seeds := e.nearest(e.members.allSeeds(), ref)
+	inItsZone := func(m *member) bool { return m.Zone == asker.Zone }
+	switch {
+	case !slices.Contains(seeds, e.me) || slices.ContainsFunc(seeds, inItsZone):
+		return OriginNearer
+	case e.lacksSeed(asker) && e.distanceOf(e.me, ref) > 0 && !slices.Contains(e.nearest([]*member{e.me, asker}, ref), e.me):
+		return OriginAskerNearer
+	}
+	return 0
 }

@@ -55,6 +55,50 @@ func TestWhichSeedReads(t *testing.T) {
 	}
 }
 
+// The only seed is in zone b, and the hosts of zone a pull two blobs.
+func TestHostsBesideTheOriginDoWithoutFarSeed(t *testing.T) {
+	const near, far = time.Millisecond, 100 * time.Millisecond
+	for name, tt := range map[string]struct {
+		distance  time.Duration
+		failure   swarm.OriginErrorKind // of the hosts' requests for the second blob
+		seedReads bool
+	}{
+		"the origin is in their zone":   {near, 0, false},
+		"the origin is far from them":   {far, 0, true},
+		"only the seed has credentials": {near, swarm.OriginUnauthorized, true},
+		"only the seed reaches it":      {near, swarm.OriginUnreachable, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			net := swarmtest.New(64 * mib)
+			seed := net.Add("b", true)
+			seed.OriginRTT = near + 2*net.LatencyBetweenZones
+			hosts := []*swarmtest.Node{net.Add("a", false), net.Add("a", false), net.Add("a", false)}
+			for _, host := range hosts {
+				host.OriginRTT = tt.distance
+			}
+			wantAll(net, hosts)
+			net.Run(20 * time.Second)
+			if reads := seed.FromOrigin > 0; reads != (tt.distance == far) {
+				t.Errorf("the seed has read %d bytes of the first blob", seed.FromOrigin)
+			}
+
+			net.NextBlob()
+			net.Origin.Fail = tt.failure
+			net.Origin.FailFor = func(id swarm.PeerID) bool { return id != seed.ID }
+			wantAll(net, hosts)
+			net.Run(net.Now() + 5*time.Second)
+			if reads := seed.FromOrigin > 0; reads != tt.seedReads || net.Origin.Sent != net.Size {
+				t.Errorf("the seed has read %d of the %d bytes that the origin has sent", seed.FromOrigin, net.Origin.Sent)
+			}
+			for _, host := range hosts {
+				if host.DoneAt == 0 {
+					t.Errorf("%s does not have the second blob", host.ID)
+				}
+			}
+		})
+	}
+}
+
 // Without seeds, a node that cannot be reached leaves the origin to one that can.
 func TestReachableNodeReads(t *testing.T) {
 	net := swarmtest.New(64 * mib)

@@ -25,15 +25,16 @@ const (
 type OriginErrorKind uint8
 
 const (
-	OriginUnreachable  OriginErrorKind = 1 // no connection, timeout or 5xx: may work later
-	OriginUnauthorized OriginErrorKind = 2 // 401 or 403: these credentials do not suffice
-	OriginNotFound     OriginErrorKind = 3 // 404
-	OriginThrottled    OriginErrorKind = 4 // 429: wait for RetryAfter
-	OriginRefused      OriginErrorKind = 5 // this node does not fetch from that registry for peers
-	OriginNoRange      OriginErrorKind = 6 // the whole blob came, not the range
-	OriginInvalid      OriginErrorKind = 7 // contradicting sizes, or a body that is too short
-	OriginNearer       OriginErrorKind = 8 // only in Refuse: other seeds are better placed
-	OriginWrongBytes   OriginErrorKind = 9 // only in Refuse: the pieces that the seed has read fail the digest check
+	OriginUnreachable  OriginErrorKind = 1  // no connection, timeout or 5xx: may work later
+	OriginUnauthorized OriginErrorKind = 2  // 401 or 403: these credentials do not suffice
+	OriginNotFound     OriginErrorKind = 3  // 404
+	OriginThrottled    OriginErrorKind = 4  // 429: wait for RetryAfter
+	OriginRefused      OriginErrorKind = 5  // this node does not fetch from that registry for peers
+	OriginNoRange      OriginErrorKind = 6  // the whole blob came, not the range
+	OriginInvalid      OriginErrorKind = 7  // contradicting sizes, or a body that is too short
+	OriginNearer       OriginErrorKind = 8  // only in Refuse: other seeds are better placed
+	OriginWrongBytes   OriginErrorKind = 9  // only in Refuse: the pieces that the seed has read fail the digest check
+	OriginAskerNearer  OriginErrorKind = 10 // only in Refuse: the asker's zone is nearer to the origin than the seed
 )
 
 // Failure says why a piece did not come from a peer, or why a peer is in quarantine.

@@ -117,6 +117,34 @@ func TestSilentHostIsNotAwaitedOnASlowLink(t *testing.T) {
 	}
 }
 
+// Hosts on slow links wait long for a seed that hangs, unless they know that the origin is fast.
+func TestSeedTellsTheOriginsSpeedAtOnce(t *testing.T) {
+	s := newScript(t)
+	s.step(Member{ID: s.c.cfg.Self, Zone: "a", Seed: true})
+	s.step(Member{ID: "p", Zone: "a"})
+	acts := s.step(Received{From: "p", Msg: AskSeed{Digest: s.d, Size: hangingSize, Origin: OriginRef{Registry: "r", Repository: "x"}}})
+	begun, _ := fetchesOf(append(acts, s.pass(s.c.cfg.Discover)...))
+	s.step(OriginSized{Digest: s.d, Fetch: begun[0].Fetch, Size: hangingSize, Ranges: true})
+	s.step(Held{Digest: s.d, Size: hangingSize, Have: NewBitmap(LayoutOf(hangingSize).Pieces())})
+	acts = nil
+	for p := range PieceIndex(4) {
+		acts = append(acts, s.pass(tickInterval)...)
+		acts = append(acts, s.step(OriginPiece{Digest: s.d, Fetch: begun[0].Fetch, Piece: p})...)
+	}
+	told := sendsTo(acts, "p")
+	i := slices.IndexFunc(told, func(m Message) bool { _, ok := m.(OriginSpeed); return ok })
+	if i < 0 {
+		t.Fatalf("the seed tells only %+v", told)
+	}
+
+	host := awaitHangingSeed(t)
+	host.c.env.fullPieceTime = PassTime
+	host.step(Received{From: "seed", Msg: told[i]})
+	if took := host.untilSilent(tickInterval); took > 2*time.Second {
+		t.Errorf("the seed is silent after %v", took)
+	}
+}
+
 func TestSeedSkipsWhatItsZoneHasReadMeanwhile(t *testing.T) {
 	s := newScript(t)
 	s.step(Member{ID: s.c.cfg.Self, Zone: "a", Seed: true})

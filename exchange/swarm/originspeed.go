@@ -99,7 +99,8 @@ func (o *originReads) measureSpeed(n int64, complete bool) {
 	s.own.add(o.now, n)
 	rate := s.own.at(o.now)
 	lasted := s.own.lasted(o.now)
-	if lasted < firstSpan {
+	tellsFirst := s.toldAt == 0 && s.own.bytes >= measuredBytes // this node may hang before firstSpan
+	if lasted < firstSpan && !tellsFirst {
 		return
 	}
 	if complete && (lasted >= fullSpan || rate > s.near) {
