@@ -30,7 +30,9 @@ func check(ctx context.Context, c config.Config, std cli.Streams) error {
 		flag string
 		rate units.Rate
 	}{
-		{"--download-limit", c.Exchange.DownloadLimit}, {"--upload-limit", c.Exchange.UploadLimit}, {"--origin-limit", c.Origin.Limit},
+		{"--download-limit", c.Exchange.DownloadLimit},
+		{"--upload-limit", c.Exchange.UploadLimit},
+		{"--origin-limit", c.Origin.Limit},
 		{"--zone-limit", c.Exchange.ZoneLimit},
 	} {
 		if limit.rate > 0 {

@@ -90,3 +90,16 @@ func TestZoneKeepsToTheLimitInForce(t *testing.T) {
 	east[2].SetLimits(t, "--reset-zone")
 	awaitZoneLimit(t, 4e6, east...)
 }
+
+func TestRegistryInTheZoneIsReadWithoutItsLimit(t *testing.T) {
+	t.Parallel()
+	m := harness.PrepareMesh(t, "--zone-limit", "100KB/s")
+	m.Origin += ",zone=east"
+	m.Start(t, harness.NodeIn("east"))
+	large := m.Registry.PushBlob(t, "library/large", 1, 60e6) // ten minutes at the limit
+	began := time.Now()
+	harness.Must(t, m.Nodes[0].PullBlob(large))
+	if took := time.Since(began); took > 5*time.Minute {
+		t.Errorf("the pull took %v", took)
+	}
+}
