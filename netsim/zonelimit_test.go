@@ -151,9 +151,10 @@ func TestZoneKeepsToItsLimit(t *testing.T) {
 			extra := (r.OriginCopies - 1) * float64(r.Bytes) / swarm.MinPieceSize
 			t.Logf("%+v: %.3f to %.3f of the limit, %.1f pieces beyond one copy, longest wait %.1f s",
 				c, least/c.limit, most/c.limit, max(extra, 0), r.LongestWaitS)
-			// If the only reader dies, the next needs up to a second to connect and to get a token. It
-			// takes three more to find out that a reader is silent.
-			wantLeast := map[string]float64{"": 0.9, "reset": 0.8, "silent": 0.6}[c.deaths]
+			wantLeast := 0.9
+			if c.deaths == "silent" {
+				wantLeast = 0.6 // if the only reader falls silent, the next begins after four seconds
+			}
 			if least < wantLeast*c.limit || most > 1.1*c.limit {
 				t.Errorf("want %.1f to 1.1 of the limit", wantLeast)
 			}
