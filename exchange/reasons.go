@@ -11,6 +11,7 @@ var reasonNames = [...]string{
 	swarm.PeerTrickles:  "peer_trickles",
 	swarm.NothingComes:  "nothing_comes",
 	swarm.PeersSentJunk: "wrong_bytes",
+	swarm.ZoneLate:      "zone_late",
 	swarm.Unverified:    "unverified",
 }
 

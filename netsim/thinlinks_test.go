@@ -40,6 +40,30 @@ layers: [{size: 8MB, count: 6}]`, Options{})
 	}
 }
 
+// The head office could read the image in 2.2 s, and the shop in 10 s.
+func TestWideSiteWaitsForThinOnesOnlyIfToldTo(t *testing.T) {
+	runs, err := Find("wide-and-thin-sites")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := runs[0]
+	r, err := Run(t.Context(), s, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if took := slowest(t, r, "hq"); took > 4 {
+		t.Errorf("the head office needs %.1f s", took)
+	}
+	s.Swarm = map[string]string{"wait_for_peers": "true"}
+	r, err = Run(t.Context(), s, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.OriginCopies > 1.02 {
+		t.Errorf("with wait_for_peers the registry sends %.3f copies", r.OriginCopies)
+	}
+}
+
 // slowest returns the longest pull in a zone, in seconds.
 func slowest(t *testing.T, r *report.Result, zone string) (took float64) {
 	t.Helper()

@@ -102,7 +102,7 @@ func (r record) read(reasons ...string) (sum int64) {
 
 // races returns the bytes that nodes have read because their peers were slow
 // (docs/slow-pulls.md).
-func (r record) races() int64 { return r.read("probe", "peers_late") }
+func (r record) races() int64 { return r.read("probe", "peers_late", "zone_late") }
 
 // checkDirectBytes: the sources send no more than without meshd. If all hosts have a healthy mirror,
 // as the manual advises, the registry sends nothing that the mirror would have sent.

@@ -32,6 +32,7 @@ const (
 	PeerTrickles                // only peers that hardly send have the piece
 	NothingComes                // nothing has come for long
 	PeersSentJunk               // what peers sent did not match the digest
+	ZoneLate                    // other zones send less than the origin would
 	// Unverified is FirstCopy for a piece that a node has as a leftover. Only drivers tell the two apart.
 	Unverified
 )

@@ -82,7 +82,7 @@ func (as *asks) begin(a ask, forZone bool) bool {
 		b.startSession(session{kind: ranges, class: Background, forPeers: true, requester: a.from.ID}, a.Origin, -1)
 		return true
 	}
-	b.measureDistance(a.Origin, as.readersFor(a.from))
+	b.measureDistance(a.Origin, as.members.all) // other zones may need to know before they catch up
 	if a.from.Zone != as.cfg.Zone && !a.insists {
 		if as.awaitsDistances(as.readersFor(a.from), a.Origin) {
 			as.waiting = append(slices.DeleteFunc(as.waiting, func(w ask) bool { return w.from == a.from }), a)

@@ -95,3 +95,10 @@ func BitmapFromBytes(n int, raw []byte) Bitmap {
 	}
 	return b
 }
+
+// add sets the bits of another bitmap of the same length.
+func (b Bitmap) add(other Bitmap) {
+	for k, w := range other.words {
+		b.words[k] |= w
+	}
+}

@@ -31,6 +31,11 @@ type zoneDistance struct {
 
 func (d zoneDistance) holdsFor(m *member) bool { return d.zone == m.Zone && d.seed == m.Seed }
 
+// knows reports whether a seed or a host of another zone has told its distance.
+func (ds *distances) knows(zone string) bool {
+	return slices.ContainsFunc(ds.others, func(d zoneDistance) bool { return d.zone == zone })
+}
+
 const (
 	// measureTime is how long a node waits for its first measurement.
 	measureTime = 2 * time.Second
@@ -92,8 +97,8 @@ func (b *blob) handleDistance(e OriginProbed) {
 	seedless := b.lacksSeed(b.me)
 	for _, m := range b.members.all {
 		comparesWithSeed := m.Seed && (b.me.Seed || seedless)
-		neighbouringHosts := !m.Seed && !b.me.Seed && m.neighbourhoods != nil
-		if b.isFar(m) && (comparesWithSeed || neighbouringHosts) {
+		neighbouringHost := !m.Seed && m.neighbourhoods != nil
+		if b.isFar(m) && (comparesWithSeed || neighbouringHost) {
 			b.send(m.ID, OriginDistance{Digest: b.digest, Origin: e.Origin, RTT: ds.own})
 		}
 	}
@@ -142,6 +147,13 @@ func (e *env) nearest(nodes []*member, ref OriginRef) []*member {
 		d := e.distanceOf(m, ref)
 		return d == 0 || d-least >= max(max(m.RTT, best.RTT)/2, leastGap)
 	})
+}
+
+// isBehind reports whether the way from a member to a registry leads through the zone of another: it is
+// longer by nearly the round trip between the two. One of them is this node.
+func (e *env) isBehind(m, other *member, ref OriginRef) bool {
+	nearer := e.distanceOf(other, ref)
+	return nearer > 0 && e.distanceOf(m, ref)-nearer >= max(max(m.RTT, other.RTT)*9/10, leastGap)
 }
 
 // measures reports whether this node still waits for its first measurement of a registry.

@@ -22,6 +22,7 @@ type originSpeed struct {
 	path        path
 	connections connections
 	distances   distances
+	pace        pace
 }
 
 const (
@@ -86,6 +87,9 @@ func (o *originReads) handleSpeed(from *member, msg OriginSpeed) {
 	readsNow := rate > 0 && !msg.Past
 	if from.sharesLink && (readsNow || rate > s.near) {
 		s.near = rate
+	}
+	if from.sharesLink && readsNow {
+		s.pace.noteRequest(0.8 * rate) // reports scatter, and the highest one stays
 	}
 }
 

@@ -90,7 +90,7 @@ func (p *originPause) handle(from *member, msg OriginPauses) {
 // already waits for the origin (waiting) cannot be that host.
 func (p *originPause) triesWithoutRace(waiting PeerID) bool {
 	b := p.b
-	tries := !b.origin.canRace()
+	tries := !b.origin.canReadRanges()
 	if p.cfg.WaitForPeers {
 		tries = p.now.Sub(max(b.bytesAt, b.wantedAt)) > MaxHoldTime
 	}

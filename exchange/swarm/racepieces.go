@@ -19,12 +19,6 @@ func (r *race) countFetches() (n int) {
 	return n
 }
 
-// canRace reports whether single pieces can be read from the origin now.
-func (o *originReads) canRace() bool {
-	canReadRanges := o.b.state == fetching && !o.noRange && o.works()
-	return canReadRanges && o.mayRead() && !o.isSplitting()
-}
-
 // raceOrder lists the kinds of pieces in the order in which a race reads them: first those that
 // nobody has, and last those that a peer is sending.
 var raceOrder = []func(*blob, PieceIndex) bool{
@@ -53,7 +47,7 @@ func (r *race) request(bytes int64, why Reason) (*blob, *fetch) {
 				tooShortToTime := why == TimesOrigin && n < MinPieceSize
 				return b.wants(p) && fits(b, p) && !tooShortToTime
 			}
-			if first, n := b.lastRun(b.piecesIn(bytes), ok); n > 0 && b.origin.canRace() {
+			if first, n := b.lastRun(b.piecesIn(bytes), ok); n > 0 && b.origin.canReadRanges() {
 				return b, b.origin.fetchRun(first, n, why)
 			}
 		}
@@ -64,7 +58,7 @@ func (r *race) request(bytes int64, why Reason) (*blob, *fetch) {
 // requestAwaited is request for a run that begins where a client has waited too long.
 func (r *race) requestAwaited(bytes int64, why Reason, fits func(*blob, PieceIndex) bool) (*blob, *fetch) {
 	for b := range r.blobs {
-		if !b.origin.canRace() || !b.awaited.waitsOver(racePatience) || len(b.origin.fetches) > maxParallelFetches {
+		if !b.origin.canReadRanges() || !b.awaited.waitsOver(racePatience) || len(b.origin.fetches) > maxParallelFetches {
 			continue
 		}
 		ok := func(p PieceIndex) bool { return b.wants(p) && fits(b, p) }

@@ -64,6 +64,9 @@ func (e *env) delayRaces() {
 	for _, r := range e.races {
 		r.measureAnew()
 	}
+	for _, s := range e.origins.all {
+		s.pace.excuse()
+	}
 }
 
 // mayBegin reports whether this node is to begin a race now. A client waits for b.
@@ -231,9 +234,14 @@ func (r *race) tellRunning() {
 
 func (r *race) tellLost(payer *blob) {
 	r.start.open = false
-	payer.spent += r.read
-	payer.tellRace(RaceSpent)
+	payer.spend(r.read)
 	r.tell(RaceLost)
+}
+
+// spend takes bytes from the zone's budget for races.
+func (b *blob) spend(bytes int64) {
+	b.spent += bytes
+	b.tellRace(RaceSpent)
 }
 
 func (r *race) tellWon() {
@@ -252,6 +260,7 @@ func (r *race) tell(news RaceNews) {
 
 // tellRace sends news to the neighbours of our zone, with what lost races for the blob have cost.
 func (b *blob) tellRace(news RaceNews) {
+	b.raced = true
 	b.tellZone(Race{Digest: b.digest, News: news, Spent: b.spent})
 }
 
@@ -268,6 +277,7 @@ func (b *blob) handleRace(from *member, msg Race) {
 	if !from.sharesLink {
 		return
 	}
+	b.raced = true
 	isNew := msg.Spent > b.spent
 	b.spent = max(b.spent, min(msg.Spent, MaxBlobSize))
 	if msg.News == RaceWon {

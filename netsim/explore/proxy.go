@@ -12,7 +12,7 @@ import (
 )
 
 // maxOverProxy is the limit for each site: the highest value that Site.OverProxy may have.
-const maxOverProxy = 9.0
+const maxOverProxy = 4.0
 
 // graceSeconds is taken off a site's time before it is compared. Otherwise the round trips in which
 // nodes find each other would decide the figure of every short pull.

@@ -1,7 +1,6 @@
 package swarm_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,10 +8,6 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/swarm/swarmtest"
 )
-
-// costOfSplit is what a node reads between its split and the first piece from another reader. The nodes of
-// swarmtest do not pass pieces on while they arrive, so another one reads those pieces too.
-const costOfSplit = 2 * swarm.MinPieceSize
 
 // sharing is how the nodes of a mesh have shared the reading of a blob.
 type sharing struct{ zones, requests int }
@@ -59,68 +54,33 @@ func TestZonesShareASmallBlobThatIsSlowToRead(t *testing.T) {
 	for _, seeds := range []bool{false, true} {
 		for size := int64(7 * mib); size <= 16*mib; size += 4*mib + 1000 {
 			net := netWithoutRaces(size, 1e6, seeds, "a", "b", "c")
-			if got := pullEverywhere(t, net); got.zones < 2 || net.Origin.Sent != size+costOfSplit {
+			if got := pullEverywhere(t, net); got.zones < 3 || net.Origin.Sent != size {
 				t.Errorf("seeds %v: %d zones have read %d bytes of a blob of %d", seeds, got.zones, net.Origin.Sent, size)
 			}
 		}
 	}
 }
 
-// pullBesideUnawareNodes lets a host that is far from the origin begin a pull, and split the blob. The
-// hosts of two nearer zones follow. Those in the zones named by unaware know no short stripes, as if
-// they had missed the split. It returns how many bytes the origin has sent beyond one copy.
-func pullBesideUnawareNodes(t *testing.T, size int64, races bool, unaware ...string) int64 {
-	t.Helper()
-	net := netWithoutRaces(size, 1e6, false)
-	net.Config.WaitForPeers = !races
-	usual := net.Config.StripeBytes
-	for _, zone := range []string{"far", "b", "c"} {
-		net.Config.StripeBytes = usual
-		if slices.Contains(unaware, zone) {
-			net.Config.StripeBytes += swarm.MinPieceSize // an odd number of pieces cannot be halved
-		}
-		for range 5 {
-			nd := net.Add(zone, false)
-			if zone == "far" {
-				nd.OriginRTT = 60 * time.Millisecond
-			}
-		}
-	}
-	net.Nodes()[0].Want(size)
-	for _, nd := range net.Nodes()[1:] {
-		net.At(200*time.Millisecond, func() { nd.Want(size) })
-	}
-	net.Run(2 * time.Minute)
-	for _, nd := range net.Nodes() {
-		if nd.DoneAt == 0 {
-			t.Errorf("%s does not have the blob of %d bytes", nd.ID, size)
-		}
-	}
-	return net.Origin.Sent - size
-}
-
-func TestUnawareNodeDoesNotReadWhatNearerNodesShare(t *testing.T) {
+// The host that begins is far from the origin. It keeps its lease while the nearer zones read their parts.
+func TestNearerZonesDoNotReadWhatIsDelegated(t *testing.T) {
 	for size := int64(8 * mib); size <= 16*mib; size += 4 * mib {
-		if extra := pullBesideUnawareNodes(t, size, false, "b"); extra != costOfSplit {
-			t.Errorf("%d bytes of a blob of %d were read twice, want %d", extra, size, costOfSplit)
+		net := netWithoutRaces(size, 1e6, false, "far", "b", "c")
+		for _, nd := range net.Nodes()[:5] {
+			nd.OriginRTT = 60 * time.Millisecond
 		}
+		net.Nodes()[0].Want(size)
+		for _, nd := range net.Nodes()[1:] {
+			net.At(200*time.Millisecond, func() { nd.Want(size) })
+		}
+		net.Run(2 * time.Minute)
+		checkPulled(t, net, 1, 1)
 	}
 }
 
-// The piece of a race shows that ranges work, so the first request ends. If nobody went on, the hosts
-// would win their races, and each zone would read a copy.
-func TestUnawareNodeGoesOnIfNoNearerNodeKnowsSplits(t *testing.T) {
-	const costOfRaces = 3 * swarm.MinPieceSize
-	for size := int64(12 * mib); size <= 16*mib; size += 2 * mib {
-		if extra := pullBesideUnawareNodes(t, size, true, "b", "c"); extra != costOfRaces {
-			t.Errorf("%d bytes of a blob of %d were read twice, want %d", extra, size, costOfRaces)
-		}
-	}
-}
-
-// A split costs requests, and some registries limit those or never answer a range.
+// A delegation costs requests, and some registries limit those or never answer a range.
 func TestSmallBlobStaysInOneRequest(t *testing.T) {
-	fewHosts := netWithoutRaces(16*mib, 1e6, false, "a")
+	fewHosts := netWithoutRaces(16*mib, 1e6, false)
+	fewHosts.Add("a", false)
 	fewHosts.Add("b", false)
 	file := netWithoutRaces(16*mib, 1e6, false, "a", "b", "c")
 	file.Layer = swarm.Layer{}
@@ -139,7 +99,7 @@ func TestSmallBlobStaysInOneRequest(t *testing.T) {
 	}
 }
 
-func TestReaderGoesOnAfterASplitIfRangesAreIgnored(t *testing.T) {
+func TestDelegatingReaderGoesOnIfRangesAreIgnored(t *testing.T) {
 	net := netWithoutRaces(16*mib, 1e6, false, "a", "b", "c")
 	net.Origin.NoRange = true
 	pullEverywhere(t, net)
@@ -148,13 +108,34 @@ func TestReaderGoesOnAfterASplitIfRangesAreIgnored(t *testing.T) {
 	}
 }
 
-func TestOthersFinishASplitBlobWhenAReaderDies(t *testing.T) {
+func TestOthersFinishADividedBlobWhenAReaderDies(t *testing.T) {
 	for victim := range 15 {
 		net := netWithoutRaces(16*mib, 1e6, false, "a", "b", "c")
 		net.At(2*time.Second, net.Nodes()[victim].Kill)
 		pullEverywhere(t, net)
 		if net.Origin.Sent > net.Size+2*swarm.MinPieceSize {
-			t.Errorf("the origin has sent %d bytes of a blob of %d", net.Origin.Sent, net.Size)
+			t.Errorf("without n%d, the origin has sent %d bytes of a blob of %d", victim, net.Origin.Sent, net.Size)
+		}
+	}
+}
+
+// Each node in turn gets a piece only every half minute. Even with WaitForPeers, its part is taken back.
+func TestStalledReaderDelaysNobodyForLong(t *testing.T) {
+	for victim := range 15 {
+		net := netWithoutRaces(16*mib, 1e6, false, "a", "b", "c")
+		stalled := net.Nodes()[victim]
+		net.Origin.Stall = func(id swarm.PeerID, _ int) time.Duration {
+			if id == stalled.ID {
+				return 30 * time.Second
+			}
+			return 0
+		}
+		pullEverywhere(t, net)
+		for _, nd := range net.Nodes() {
+			if nd.DoneAt > swarm.Time(30*time.Second) {
+				t.Errorf("%s waits for %s until %v", nd.ID, stalled.ID, time.Duration(nd.DoneAt))
+				break
+			}
 		}
 	}
 }
