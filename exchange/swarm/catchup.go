@@ -9,7 +9,7 @@ import (
 // origin what has not entered the zone, whoever has it or has leased it. The requests are short and
 // imports go on, so the origin sends only what other zones cannot.
 
-// catchUpRequests is how many requests may be under way. Each takes about catchUpTime and a few round trips.
+// catchUpRequests is how many requests may be under way. Each takes catchUpTime and a few round trips.
 const catchUpRequests, catchUpTime = 4, 250 * time.Millisecond
 
 // catchesUp reports whether a fetch brings what other zones would bring too late.

@@ -7,7 +7,7 @@ import (
 
 // A layer with fewer stripes than there are zones would enter the mesh through a few links, which would
 // then have to send it to all others. So a node whose request for it is slow delegates the end of that
-// request: a part to one node of each other zone. Those zones also learn their pace from it.
+// request: a part to one node of each zone. Those zones also learn their pace from it.
 //
 // The node keeps its lease and its request. It stops the request only when it comes to a part of which
 // a piece has appeared, since some origins never answer a range. It reads a late part itself.
@@ -38,7 +38,7 @@ func (o *originReads) isDelegated(p PieceIndex) bool {
 }
 
 // checkDelegations stops each request that has come to a part which another node is reading. It takes
-// back the parts that make no progress.
+// back the parts that make no progress, unless a request has yet to stop there.
 func (o *originReads) checkDelegations() {
 	for i := range o.delegated {
 		d := &o.delegated[i]
@@ -47,7 +47,10 @@ func (o *originReads) checkDelegations() {
 			o.stop(d.from)
 		}
 	}
-	o.delegated = slices.DeleteFunc(o.delegated, func(d delegation) bool { return o.now.Sub(d.progressAt) > d.timeout })
+	o.delegated = slices.DeleteFunc(o.delegated, func(d delegation) bool {
+		stopsRequest := d.appeared > 0 && o.find(d.from.id) != nil
+		return !stopsRequest && o.now.Sub(d.progressAt) > d.timeout
+	})
 }
 
 // countAppeared notes the progress of a part, and lets our zone import it once it has begun. Pieces that
@@ -140,8 +143,8 @@ func (o *originReads) affordedRequests() int {
 	return hosts/o.b.countStripes() - 1
 }
 
-// readerOfEachZone returns a candidate of each zone that wants the blob and has reached the origin, our own
-// zone first. It leaves out the zones whose way to the origin leads through ours.
+// readerOfEachZone returns a candidate of each zone that wants the blob and has reached the origin, our
+// own zone first. It leaves out the zones whose way to the origin leads through ours.
 func (o *originReads) readerOfEachZone() []*member {
 	readers := []*member{o.me}
 	for _, m := range o.candidates() {

@@ -43,13 +43,14 @@ func (p *pace) noteWait(now Time, reads bool) {
 		*p = pace{imports: speed{quick: true}}
 	case gap > pullGap:
 		*p = pace{imports: speed{quick: true}, request: p.request}
-	case p.rate() > 0 && float64(p.all.bytes) > keptPace*p.rate()*p.all.time.Seconds():
-		p.all = tally{} // a good start must not hide a later wait
 	case gap <= 5*tickInterval: // else it has lacked nothing meanwhile, or this host was held up
 		p.all.time += gap
 		if p.reads {
 			p.reading.time += gap
 		}
+	}
+	if p.rate() > 0 && float64(p.all.bytes) > keptPace*p.rate()*p.all.time.Seconds() {
+		p.all = tally{} // a good start must not hide a later wait
 	}
 	p.seenAt = max(now, 1)
 	p.reads = reads

@@ -28,6 +28,9 @@ var raceOrder = []func(*blob, PieceIndex) bool{
 	(*blob).isUnread,
 }
 
+// mayRace reports whether a piece is wanted, and no request of this node may still come to it.
+func (b *blob) mayRace(p PieceIndex) bool { return b.wants(p) && !b.origin.isDelegated(p) }
+
 // isUnread reports whether this node has not requested a piece from the origin.
 func (b *blob) isUnread(p PieceIndex) bool { return b.pieces[p].fetch == 0 }
 
@@ -45,7 +48,7 @@ func (r *race) request(bytes int64, why Reason) (*blob, *fetch) {
 			ok := func(p PieceIndex) bool {
 				_, n := b.layout.Span(p)
 				tooShortToTime := why == TimesOrigin && n < MinPieceSize
-				return b.wants(p) && fits(b, p) && !tooShortToTime
+				return b.mayRace(p) && fits(b, p) && !tooShortToTime
 			}
 			if first, n := b.lastRun(b.piecesIn(bytes), ok); n > 0 && b.origin.canReadRanges() {
 				return b, b.origin.fetchRun(first, n, why)
@@ -61,7 +64,7 @@ func (r *race) requestAwaited(bytes int64, why Reason, fits func(*blob, PieceInd
 		if !b.origin.canReadRanges() || !b.awaited.waitsOver(racePatience) || len(b.origin.fetches) > maxParallelFetches {
 			continue
 		}
-		ok := func(p PieceIndex) bool { return b.wants(p) && fits(b, p) }
+		ok := func(p PieceIndex) bool { return b.mayRace(p) && fits(b, p) }
 		if n := b.runFrom(b.awaited.piece, b.piecesIn(bytes), ok); n > 0 {
 			return b, b.origin.fetchRun(b.awaited.piece, n, why)
 		}

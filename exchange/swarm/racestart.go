@@ -59,7 +59,8 @@ func (r *race) noteClient() {
 // measureAnew gives the peers settleTime before a race, because their rate so far says little.
 func (r *race) measureAnew() { r.start.slowSince = 0 }
 
-// delayRaces is called when a peer that has held up pulls is gone, or is back.
+// delayRaces is called when a seed or a peer that has held up pulls is gone, or when a peer is back. The
+// zone does not catch up for the time lost so far either.
 func (e *env) delayRaces() {
 	for _, r := range e.races {
 		r.measureAnew()
