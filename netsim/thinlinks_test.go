@@ -131,3 +131,23 @@ layers: [{size: 30MB}]`, Options{})
 		t.Errorf("a client waits %.1f s for a byte", r.LongestWaitS)
 	}
 }
+
+// The zones wait for the registry and not for each other, so further copies would not help.
+func TestLimitsAtTheRegistryCostHardlyACopy(t *testing.T) {
+	for name, limit := range map[string]string{
+		"each connection": "origin: {zone: '', egress: 4Gbit/s, rtt: 40ms, per_connection: 2MB/s}",
+		"each host":       "origin: {zone: '', egress: 4Gbit/s, rtt: 40ms}\nlimits: {origin: 2MB/s}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := mustRun(t, limit+`
+host: {up: 1Gbit/s, down: 1Gbit/s}
+zones: [{name: z, count: 3, hosts: 4}]
+wan: {rtt: 40ms, in: 1Gbit/s, out: 1Gbit/s}
+layers: [{size: 100MB}, {size: 30MB}, {size: 10MB, count: 2}]
+pull: {manifest: true}`, Options{})
+			if r.OriginCopies > 1.15 || r.Completed != 12 {
+				t.Errorf("%.2f copies left the registry, %d hosts are done", r.OriginCopies, r.Completed)
+			}
+		})
+	}
+}

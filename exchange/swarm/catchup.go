@@ -10,7 +10,7 @@ import (
 // imports go on, so the origin sends only what other zones cannot.
 
 // catchUpRequests is how many requests may be under way. Each takes catchUpTime and a few round trips.
-const catchUpRequests, catchUpTime = 4, 250 * time.Millisecond
+const catchUpRequests, catchUpTime = 4, 500 * time.Millisecond
 
 // catchesUp reports whether a fetch brings what other zones would bring too late.
 func (f *fetch) catchesUp() bool { return f.why == ZoneLate }
@@ -52,8 +52,8 @@ func (o *originReads) catchUp() {
 func (o *originReads) readLate() {
 	b := o.b
 	s := o.speed()
-	bytes := int64(s.pace.rate() * (catchUpTime + 4*s.path.rtt).Seconds())
-	limit := max(b.piecesIn(min(bytes, o.cfg.StripeBytes)), fewPieces)
+	bytes := int64(o.limited(s.pace.request) * (catchUpTime + 4*s.path.rtt).Seconds())
+	limit := max(b.piecesIn(min(bytes, o.cfg.StripeBytes)), latePieces/2)
 	lacks := func(p PieceIndex) bool { return b.isOutside(p) && b.isUnread(p) }
 	if first, n := b.runAfter(o.rng.IntN(len(b.pieces)), limit, lacks); n > 0 {
 		o.fetchRun(first, n, ZoneLate)

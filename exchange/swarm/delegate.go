@@ -166,10 +166,14 @@ func (o *originReads) readerOfEachZone() []*member {
 	return readers
 }
 
-// replacesReader reports whether a node is to read for its zone in place of another.
+// replacesReader reports whether a node is to read for its zone in place of another. Idle nodes
+// go first.
 func (o *originReads) replacesReader(m, other *member) bool {
 	if other == o.me {
 		return !o.me.Seed
+	}
+	if m.readsOrigin != other.readsOrigin {
+		return other.readsOrigin
 	}
 	return outranks(o.b.key, m, other)
 }

@@ -85,6 +85,7 @@ func (o *originReads) handleSpeed(from *member, msg OriginSpeed) {
 	rate := min(float64(msg.Rate), maxSpeed)
 	s := o.speed()
 	readsNow := rate > 0 && !msg.Past
+	from.own().readsOrigin = readsNow
 	if from.sharesLink && (readsNow || rate > s.near) {
 		s.near = rate
 	}

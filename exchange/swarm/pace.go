@@ -7,8 +7,8 @@ import "time"
 // that pace. A weak origin makes no zone late, because reading from it raises no rate.
 
 const (
-	// keptPace is the share of its pace at which a zone may go on for ever.
-	keptPace = 0.95
+	// sharedRate is the part of a single request's rate that a zone expects while it shares.
+	sharedRate = 0.95
 	// A zone may fall behind by lateTime, and by the round trips that imports need to get up to speed.
 	// Pieces count when they are whole, so it may also lack latePieces.
 	lateTime, latePieces = 350 * time.Millisecond, 16
@@ -23,6 +23,7 @@ type pace struct {
 	imports   speed         // of the pieces that this node has not read itself
 	request   float64       // the best recent rate of a request to the origin; 0 while unknown
 	requestAt time.Duration // reading.time when that was measured
+	fastest   float64       // the best rate of a request in this pull
 }
 
 // tally is the bytes that have come in some time.
@@ -49,7 +50,7 @@ func (p *pace) noteWait(now Time, reads bool) {
 			p.reading.time += gap
 		}
 	}
-	if p.rate() > 0 && float64(p.all.bytes) > keptPace*p.rate()*p.all.time.Seconds() {
+	if p.rate() > 0 && float64(p.all.bytes) > p.rate()*p.all.time.Seconds() {
 		p.all = tally{} // a good start must not hide a later wait
 	}
 	p.seenAt = max(now, 1)
@@ -69,6 +70,7 @@ func (p *pace) notePiece(now Time, n int64, read bool) {
 
 // noteRequest notes the rate of a request to the origin. The best one counts for a second of reading.
 func (p *pace) noteRequest(rate float64) {
+	p.fastest = max(p.fastest, rate)
 	if rate > p.request || p.reading.time-p.requestAt > time.Second {
 		p.request, p.requestAt = rate, p.reading.time
 	}
@@ -88,7 +90,7 @@ func (p *pace) rate() float64 {
 	if p.request == 0 {
 		return 0
 	}
-	return max(p.request, meanRate(p.reading.bytes-leastPieces*MinPieceSize, p.reading.time))
+	return max(sharedRate*p.request, meanRate(p.reading.bytes-leastPieces*MinPieceSize, p.reading.time))
 }
 
 // timeRequest notes the rate of a fetch that has brought a piece. Its first piece has waited for TCP's
@@ -121,6 +123,8 @@ func (o *originReads) isZoneLate() bool {
 	if p.rate() == 0 {
 		return waited > o.stretched(slack) && rest > slack // it is worth measuring
 	}
-	due := int64(keptPace * p.rate() * (waited - o.stretched(lateTime)).Seconds())
+	// Catching up is in vain if limits keep this node's requests from reaching the pace.
+	rate := o.limited(min(p.rate(), catchUpRequests*max(p.fastest, p.request)))
+	due := int64(rate * (waited - o.stretched(lateTime)).Seconds())
 	return due-p.all.bytes > latePieces*o.b.layout.PieceSize && rest > lateTime
 }
