@@ -135,13 +135,12 @@ layers: [{size: 30MB}]`, Options{})
 // The zones wait for the registry and not for each other, so further copies would not help.
 func TestLimitsAtTheRegistryCostHardlyACopy(t *testing.T) {
 	for name, limit := range map[string]string{
-		"each connection": "origin: {zone: '', egress: 4Gbit/s, rtt: 40ms, per_connection: 2MB/s}",
-		"each host":       "origin: {zone: '', egress: 4Gbit/s, rtt: 40ms}\nlimits: {origin: 2MB/s}",
+		"each connection": "origin: {zone: '', rtt: 40ms, egress: 4Gbit/s, per_connection: 2MB/s}\nzones: [{name: z, count: 3, hosts: 4}]",
+		"each host":       "origin: {zone: '', rtt: 40ms, egress: 4Gbit/s}\nzones: [{name: z, count: 3, hosts: 4, limits: {origin: 2MB/s}}]",
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := mustRun(t, limit+`
 host: {up: 1Gbit/s, down: 1Gbit/s}
-zones: [{name: z, count: 3, hosts: 4}]
 wan: {rtt: 40ms, in: 1Gbit/s, out: 1Gbit/s}
 layers: [{size: 100MB}, {size: 30MB}, {size: 10MB, count: 2}]
 pull: {manifest: true}`, Options{})
@@ -149,5 +148,23 @@ pull: {manifest: true}`, Options{})
 				t.Errorf("%.2f copies left the registry, %d hosts are done", r.OriginCopies, r.Completed)
 			}
 		})
+	}
+}
+
+// The run ends with an error if a node requests pieces that its first request still covers.
+func TestReaderThatIsCutOffRequestsNothingTwice(t *testing.T) {
+	for seed := range uint64(4) {
+		r := mustRun(t, `
+host: {up: 1Gbit/s, down: 1Gbit/s}
+seed_host: {up: 2Gbit/s, down: 2Gbit/s}
+zones: [{name: z, count: 3, hosts: 4, seeds: 1}]
+wan: {rtt: 40ms, in: 200Mbit/s, out: 200Mbit/s}
+origin: {zone: "", egress: 4Gbit/s, rtt: 40ms}
+layers: [{size: 100MB}, {size: 30MB}, {size: 10MB, count: 2}]
+pull: {manifest: true}
+faults: [{at: 2s, cut: z2, for: 20s}]`, Options{Seed: seed + 1})
+		if r.Completed != 12 {
+			t.Errorf("seed %d: %d hosts are done", seed+1, r.Completed)
+		}
 	}
 }
