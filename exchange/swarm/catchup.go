@@ -74,9 +74,9 @@ func (o *originReads) measurePace() {
 	}
 }
 
-// holdsUpImports reports whether a request to catch up brings nothing. Nobody imports its pieces.
+// holdsUpImports reports whether a request to catch up brings next to nothing. Nobody imports its pieces.
 func (o *originReads) holdsUpImports(f *fetch) bool {
-	return f.catchesUp() && o.now.Sub(max(f.sentAt, f.speed.updated)) > o.stretched(stillTime)
+	return f.catchesUp() && o.now.Sub(f.pieceAt) > o.stretched(stillTime) && f.speed.at(o.now) < SlowRate
 }
 
 // waitsForOtherZones reports whether our zone needs all of the blob now, and the blob has begun to

@@ -88,7 +88,9 @@ func (b *blob) handleDistance(e OriginProbed) {
 		ds.settledAt = min(ds.settledAt, b.now.Add(b.now.Sub(ds.askedAt)+peerMargin*b.lag()))
 	}
 	for _, waiting := range b.scheduled {
-		waiting.wake = b.now
+		if b.me.Seed || len(waiting.discovery.willingSeeds()) == 0 { // else it leaves the origin to seeds
+			waiting.wake = b.now
+		}
 	}
 	if e.RTT == 0 {
 		return

@@ -10,7 +10,7 @@ const (
 	// sharedRate is the part of a single request's rate that a zone expects while it shares.
 	sharedRate = 0.95
 	// A zone may fall behind by lateTime, and by the round trips that imports need to get up to speed.
-	// Pieces count when they are whole, so it may also lack latePieces.
+	// Pieces count when they are whole, so it may also lack latePieces, or two for each importer.
 	lateTime, latePieces = 350 * time.Millisecond, 16
 )
 
@@ -115,16 +115,30 @@ func (o *originReads) timeRequest(f *fetch, p PieceIndex) {
 func (o *originReads) isZoneLate() bool {
 	p := &o.speed().pace
 	var missing int64
+	var blobs float64
 	for b := range o.blobsOfRegistry {
 		missing += b.outsideBytes()
+		blobs++
 	}
 	rest := timeFor(missing, p.imports.at(o.now)+1)
-	waited := p.all.time - o.stretched(importTrips*o.distanceOf(o.me, o.ref))
+	waited := p.all.time - o.stretched(importTrips*o.importTrip())
 	if p.rate() == 0 {
 		return waited > o.stretched(slack) && rest > slack // it is worth measuring
 	}
-	// Catching up is in vain if limits keep this node's requests from reaching the pace.
-	rate := o.limited(min(p.rate(), catchUpRequests*max(p.fastest, p.request)))
+	// A caching proxy would get no more than one request for each blob brings.
+	rate := o.limited(min(p.rate(), min(blobs, catchUpRequests)*max(p.fastest, p.request)))
 	due := int64(rate * (waited - o.stretched(lateTime)).Seconds())
-	return due-p.all.bytes > latePieces*o.b.layout.PieceSize && rest > lateTime
+	underWay := int64(max(latePieces, 2*o.b.imports.importers()))
+	return due-p.all.bytes > underWay*o.b.layout.PieceSize && rest > lateTime
+}
+
+// importTrip returns the round trip to the origin or to the nearest other zone, whichever is longer.
+func (o *originReads) importTrip() time.Duration {
+	var nearest time.Duration
+	for _, s := range o.b.imports.sources {
+		if nearest == 0 || s.path.rtt < nearest {
+			nearest = s.path.rtt
+		}
+	}
+	return max(nearest, o.distanceOf(o.me, o.ref))
 }

@@ -31,6 +31,12 @@ var raceOrder = []func(*blob, PieceIndex) bool{
 // mayRace reports whether a piece is wanted, and no request of this node may still come to it.
 func (b *blob) mayRace(p PieceIndex) bool { return b.wants(p) && !b.origin.isDelegated(p) }
 
+// cannotWait reports whether a race reads an awaited piece before all others: nobody brings it, or its
+// client is about to give up.
+func (b *blob) cannotWait(p PieceIndex) bool {
+	return b.needsOrigin(p) || b.isUnread(p) && b.awaited.waitsOver(2*nearlyDone)
+}
+
 // isUnread reports whether this node has not requested a piece from the origin.
 func (b *blob) isUnread(p PieceIndex) bool { return b.pieces[p].fetch == 0 }
 
@@ -39,7 +45,7 @@ func (b *blob) isUnread(p PieceIndex) bool { return b.pieces[p].fetch == 0 }
 // unless a client has waited long. A short piece shows no rate, so a step of a race takes one only
 // for such a client.
 func (r *race) request(bytes int64, why Reason) (*blob, *fetch) {
-	awaited, f := r.requestAwaited(bytes, why, (*blob).needsOrigin)
+	awaited, f := r.requestAwaited(bytes, why, (*blob).cannotWait)
 	if f != nil {
 		return awaited, f
 	}
