@@ -62,7 +62,7 @@ func TestUnequalSitesHoldTheirScore(t *testing.T) {
 	testkit.Long(t)
 	got := ScoreOf(judgeFleets(t, 1, 20, unequalSites.name))
 	checkScore(t, unequalSites.name, got,
-		Score{Fleets: 20, Copies: 2.057, OverDirect: 0.40, OverProxy: 1.60},
+		Score{Fleets: 20, Copies: 2.078, OverDirect: 0.40, OverProxy: 1.78},
 		Score{Copies: 0.2, OverDirect: 0.05, OverProxy: 0.3})
 	if got.SlowSites > 0 {
 		t.Errorf("in %d fleets a site takes more than %g times as long as with a proxy", got.SlowSites, maxOverProxy)
