@@ -168,3 +168,23 @@ faults: [{at: 2s, cut: z2, for: 20s}]`, Options{Seed: seed + 1})
 		}
 	}
 }
+
+// The far site reads no first copy, and the first piece that it times is slower than its imports.
+func TestFarSiteMeasuresItsPaceAgainInALongPull(t *testing.T) {
+	r := mustRun(t, `
+host: {up: 10Gbit/s, down: 10Gbit/s}
+seed_host: {up: 10Gbit/s, down: 10Gbit/s}
+zones:
+  - {name: near, hosts: 2, seeds: 1, in: 1Gbit/s, out: 200Mbit/s}
+  - {name: far, hosts: 2, seeds: 1, in: 1Gbit/s, out: 200Mbit/s}
+  - {name: cloud, hosts: 1, in: 100Gbit/s, out: 100Gbit/s}
+wan: {pairs: [{a: near, b: far, rtt: 29ms}, {a: far, b: cloud, rtt: 61ms}, {a: near, b: cloud, rtt: 43ms}]}
+origin: {zone: cloud, egress: 10Gbit/s, rtt: 2ms}
+layers: [{name: a, size: 500MB}, {name: b, size: 400MB}]
+images: [{name: app, layers: [a, b]}]
+rollouts: [{image: app, zones: [near, far]}]
+pull: {manifest: true}`, Options{})
+	if r.LastS > 18 {
+		t.Errorf("the last host needs %.1f s, and the near site's uplink alone would take 36 s", r.LastS)
+	}
+}

@@ -12,6 +12,8 @@ const (
 	// A zone may fall behind by lateTime, and by the round trips that imports need to get up to speed.
 	// Pieces count when they are whole, so it may also lack latePieces, or two for each importer.
 	lateTime, latePieces = 350 * time.Millisecond, 16
+	// longPull is the number of stripes from which a pull affords measuring the pace again.
+	longPull = 32
 )
 
 // pace is how fast the blobs of one registry have entered our zone in a pull.
@@ -93,6 +95,12 @@ func (p *pace) rate() float64 {
 	return max(sharedRate*p.request, meanRate(p.reading.bytes-leastPieces*MinPieceSize, p.reading.time))
 }
 
+// isUnderrated reports whether imports alone beat a pace that rests on a moment of reading, in which
+// TCP was still starting. That does not hold after a failure.
+func (p *pace) isUnderrated(now Time) bool {
+	return p.request > 1 && p.reading.time < roundTime && p.rate() < p.imports.at(now)
+}
+
 // timeRequest notes the rate of a fetch that has brought a piece. Its first piece has waited for TCP's
 // slow start, so that one counts only as long as nothing else is known.
 func (o *originReads) timeRequest(f *fetch, p PieceIndex) {
@@ -125,11 +133,17 @@ func (o *originReads) isZoneLate() bool {
 	if p.rate() == 0 {
 		return waited > o.stretched(slack) && rest > slack // it is worth measuring
 	}
-	// A caching proxy would get no more than one request for each blob brings.
-	rate := o.limited(min(p.rate(), min(blobs, catchUpRequests)*max(p.fastest, p.request)))
-	due := int64(rate * (waited - o.stretched(lateTime)).Seconds())
-	underWay := int64(max(latePieces, 2*o.b.imports.importers()))
-	return due-p.all.bytes > underWay*o.b.layout.PieceSize && rest > lateTime
+	if p.isUnderrated(o.now) && missing > longPull*o.cfg.StripeBytes && rest > lastResort {
+		return true // a few requests measure it better, and cost little of so long a pull
+	}
+	underWay := int64(max(latePieces, 2*o.b.imports.importers())) * o.b.layout.PieceSize
+	lags := func(requests float64, by time.Duration) bool {
+		rate := o.limited(min(p.rate(), requests*max(p.fastest, p.request)))
+		return int64(rate*(waited-o.stretched(by)).Seconds())-p.all.bytes > underWay
+	}
+	// A caching proxy would get what one request for each blob brings. But our requests may have shared
+	// the link when they were timed, so a long delay counts against what several of them bring.
+	return rest > lateTime && (lags(min(blobs, catchUpRequests), lateTime) || lags(catchUpRequests, nearlyDone))
 }
 
 // importTrip returns the round trip to the origin or to the nearest other zone, whichever is longer.
