@@ -174,11 +174,6 @@ func TestPagesNamedInSourcesExist(t *testing.T) {
 
 // The command lines of meshd in the code blocks of the manual are valid.
 func TestCommandsInManualAreValid(t *testing.T) {
-	var cmds commands
-	parser, err := newParser(&cmds, cli.Streams{Out: io.Discard, Err: io.Discard}, func(int) {})
-	if err != nil {
-		t.Fatal(err)
-	}
 	valid := 0
 	for page, text := range pages(t) {
 		text = strings.ReplaceAll(text, "\\\n", " ")
@@ -187,6 +182,11 @@ func TestCommandsInManualAreValid(t *testing.T) {
 				words := commandLine(line)
 				if words == nil {
 					continue
+				}
+				// A parser remembers which flags it has seen, and some exclude each other.
+				parser, err := newParser(new(commands), cli.Streams{Out: io.Discard, Err: io.Discard}, func(int) {})
+				if err != nil {
+					t.Fatal(err)
 				}
 				if _, err := parser.Parse(words); err != nil {
 					t.Errorf("%s: %s: %v", page, strings.TrimSpace(line), err)

@@ -187,8 +187,16 @@ func (e *env) leavesTo(asker *member, ref OriginRef) OriginErrorKind {
 	switch {
 	case !slices.Contains(seeds, e.me) || slices.ContainsFunc(seeds, inItsZone):
 		return OriginNearer
-	case e.lacksSeed(asker) && e.distanceOf(e.me, ref) > 0 && !slices.Contains(e.nearest([]*member{e.me, asker}, ref), e.me):
+	case e.lacksSeed(asker) && e.isNearer(asker, ref):
 		return OriginAskerNearer
 	}
 	return 0
+}
+
+// isNearer reports whether a peer is clearly nearer to a registry than this node. Our way is at most
+// one round trip to the peer longer than its own. A much larger gap shows only that this host was busy.
+func (e *env) isNearer(peer *member, ref OriginRef) bool {
+	own := e.distanceOf(e.me, ref)
+	isPlausible := own > 0 && own-e.distanceOf(peer, ref) <= 2*peer.RTT
+	return isPlausible && !slices.Contains(e.nearest([]*member{e.me, peer}, ref), e.me)
 }
