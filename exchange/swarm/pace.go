@@ -136,7 +136,7 @@ func (o *originReads) isZoneLate() bool {
 	if p.isUnderrated(o.now) && missing > longPull*o.cfg.StripeBytes && rest > lastResort {
 		return true // a few requests measure it better, and cost little of so long a pull
 	}
-	underWay := int64(max(latePieces, 2*o.b.imports.importers())) * o.b.layout.PieceSize
+	underWay := int64(max(latePieces, 2*min(o.b.imports.importers(), o.cfg.Importers))) * o.b.layout.PieceSize
 	lags := func(requests float64, by time.Duration) bool {
 		rate := o.limited(min(p.rate(), requests*max(p.fastest, p.request)))
 		return int64(rate*(waited-o.stretched(by)).Seconds())-p.all.bytes > underWay
