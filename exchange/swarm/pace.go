@@ -14,6 +14,8 @@ const (
 	lateTime, latePieces = 350 * time.Millisecond, 16
 	// longPull is the number of stripes from which a pull affords measuring the pace again.
 	longPull = 32
+	// failedRate is the rate of a request that has brought nothing. It is not 0, which means unknown.
+	failedRate = 1
 )
 
 // pace is how fast the blobs of one registry have entered our zone in a pull.
@@ -81,7 +83,7 @@ func (p *pace) noteRequest(rate float64) {
 // noteFailure notes that the origin has sent nothing. The zone is then not late for some minutes,
 // unless the origin sends again.
 func (p *pace) noteFailure() {
-	p.request = 1
+	p.request = failedRate
 	p.requestAt = 0
 	p.reading = tally{}
 }
@@ -98,7 +100,7 @@ func (p *pace) rate() float64 {
 // isUnderrated reports whether imports alone beat a pace that rests on a moment of reading, in which
 // TCP was still starting. That does not hold after a failure.
 func (p *pace) isUnderrated(now Time) bool {
-	return p.request > 1 && p.reading.time < roundTime && p.rate() < p.imports.at(now)
+	return p.request > failedRate && p.reading.time < roundTime && p.rate() < p.imports.at(now)
 }
 
 // timeRequest notes the rate of a fetch that has brought a piece. Its first piece has waited for TCP's
