@@ -178,6 +178,9 @@ func (r *Rate) UnmarshalText(text []byte) error {
 	if err != nil || v >= math.MaxInt64 {
 		return fmt.Errorf("%q is not a rate such as 100MB/s or 100Mbit/s", text)
 	}
+	if v > 0 && v < 1 { // it would become 0, which means no limit
+		return fmt.Errorf("%q is less than one byte a second; add a unit such as MB/s", text)
+	}
 	*r = Rate(v)
 	return nil
 }

@@ -113,3 +113,10 @@ func TestRateWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestTinyRateIsNotTakenForNoLimit(t *testing.T) {
+	var r Rate
+	if err := r.UnmarshalText([]byte("0.5")); err == nil {
+		t.Errorf("got a rate of %d", r)
+	}
+}

@@ -21,8 +21,8 @@ func TestRate(t *testing.T) {
 	}
 }
 
-// A scenario and a node read a rate alike. A warning offers a spelling that keeps the value, and one
-// for bits. Neither causes another warning.
+// A scenario and a node read a rate alike, but a node refuses a fraction of one byte a second. A warning
+// offers a spelling that keeps the value, and one for bits. Neither causes another warning.
 func FuzzRate(f *testing.F) {
 	for _, number := range []string{"100", "0", "1.5 ", "1e3", "-1", ""} {
 		for _, unit := range strings.Fields("b B kb Kb mb Mb MB Mib MiB M Mbit gbit") {
@@ -37,6 +37,12 @@ func FuzzRate(f *testing.F) {
 		scenarioErr := scenario.UnmarshalText([]byte(text))
 		nodeErr := node.UnmarshalText([]byte(text))
 		if nodeErr == nil && node >= maxRate {
+			return
+		}
+		if scenario > 0 && scenario < 1 {
+			if nodeErr == nil {
+				t.Fatalf("%q is %v for a node", text, node)
+			}
 			return
 		}
 		if (scenarioErr == nil) != (nodeErr == nil) || units.Rate(scenario) != node {
