@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/meshd-project/meshd/netsim/report"
@@ -148,6 +149,24 @@ pull: {manifest: true}`, Options{})
 				t.Errorf("%.2f copies left the registry, %d hosts are done", r.OriginCopies, r.Completed)
 			}
 		})
+	}
+}
+
+// Every part that is delegated slows all other requests down.
+func TestDelegatingAtAWeakRegistryCostsHardlyACopy(t *testing.T) {
+	for _, egress := range []int{15, 25, 50} {
+		for seed := range uint64(2) {
+			r := mustRun(t, fmt.Sprintf(`
+host: {up: 1Gbit/s, down: 1Gbit/s}
+zones: [{name: z, count: 6, hosts: 3}]
+wan: {rtt: 20ms, in: 50Mbit/s, out: 50Mbit/s}
+origin: {zone: "", egress: %dMbit/s, rtt: 20ms}
+layers: [{size: 28MB}, {size: 24MB}, {size: 15MB}]
+pull: {manifest: true}`, egress), Options{Seed: seed + 1})
+			if r.OriginCopies > 1.15 || r.LongestWaitS > 12 {
+				t.Errorf("%d Mbit/s, seed %d: %.2f copies, and a client waits %.1f s for a byte", egress, seed+1, r.OriginCopies, r.LongestWaitS)
+			}
+		}
 	}
 }
 

@@ -19,6 +19,11 @@ const (
 	readSettleTime, readSettleTrips = 150 * time.Millisecond, 8
 	// leadTrips is how many round trips to the origin another node needs until its first piece is known.
 	leadTrips = 10
+	// slowerReader is how many times as long as this node another may need for a piece.
+	slowerReader = 3
+	// slowestPiece is how long a piece may take if the origin has no more to give, so that all parts
+	// share the rate of the one request. Clients wait that long for a byte.
+	slowestPiece = 6 * time.Second
 )
 
 // delegation is a part of a request that another node was asked to read.
@@ -43,7 +48,12 @@ func (o *originReads) checkDelegations() {
 	for i := range o.delegated {
 		d := &o.delegated[i]
 		o.countAppeared(d)
-		if d.appeared > 0 && d.covers(d.from.next) && o.find(d.from.id) != nil {
+		if o.find(d.from.id) == nil {
+			continue
+		}
+		// A weak origin slows all requests down. A part has to keep up only with our own request.
+		d.timeout = max(d.timeout, slowerReader*o.now.Sub(d.from.pieceAt))
+		if d.appeared > 0 && d.covers(d.from.next) {
 			o.stop(d.from)
 		}
 	}
@@ -114,12 +124,13 @@ func (o *originReads) delegate(f *fetch, rate float64) {
 	}
 	lead := fewPieces + int(rate*(leadTrips*farthest).Seconds())/int(b.layout.PieceSize)
 	pieces := f.left() - lead
-	parts := min(len(readers), pieces/fewPieces, o.affordedRequests())
+	bearable := int(rate*slowestPiece.Seconds()) / int(b.layout.PieceSize)
+	parts := min(len(readers), pieces/fewPieces, o.affordedRequests(), bearable)
 	if parts < 2 || timeFor(int64(pieces)*b.layout.PieceSize, rate) < o.stretched(delegateTime) {
 		return
 	}
 	f.delegates = true
-	timeout := o.stretched(stillTime) + leadTrips*farthest + min(3*timeFor(b.layout.PieceSize, rate), lastResort)
+	timeout := o.stretched(stillTime) + leadTrips*farthest + min(slowerReader*timeFor(b.layout.PieceSize, rate), lastResort)
 	others := readers[1:]
 	o.rng.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	start := func(part int) PieceIndex { return f.next + PieceIndex(lead+part*pieces/parts) }
