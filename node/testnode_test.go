@@ -45,6 +45,8 @@ func testConfig(t *testing.T, key string) config.Config {
 	c.P2P.Addrs, c.P2P.MeshKey = []string{"/ip4/127.0.0.1/tcp/0"}, key
 	c.P2P.BootstrapInterval = 1500 * time.Millisecond
 	c.Gossip.PresenceInterval = time.Second
+	// After a minute or two the nodes would found a zone and stop for a restart, which launch leaves out.
+	c.Topology.ZoneWindow = 24 * time.Hour
 	c.DrainTimeout = 5 * time.Second
 	c.Store.MinFree = -1
 	c.Origin.SetupDir = t.TempDir() // nothing of this machine's /etc
