@@ -163,9 +163,41 @@ wan: {rtt: 20ms, in: 50Mbit/s, out: 50Mbit/s}
 origin: {zone: "", egress: %dMbit/s, rtt: 20ms}
 layers: [{size: 28MB}, {size: 24MB}, {size: 15MB}]
 pull: {manifest: true}`, egress), Options{Seed: seed + 1})
-			if r.OriginCopies > 1.15 || r.LongestWaitS > 12 {
-				t.Errorf("%d Mbit/s, seed %d: %.2f copies, and a client waits %.1f s for a byte", egress, seed+1, r.OriginCopies, r.LongestWaitS)
+			if r.OriginCopies > 1.15 {
+				t.Errorf("%d Mbit/s, seed %d: %.2f copies left the registry", egress, seed+1, r.OriginCopies)
 			}
+		}
+	}
+}
+
+// One connection needs 160 s for the layer.
+func TestZonesShareALayerIfEachConnectionIsSlow(t *testing.T) {
+	r := mustRun(t, `
+host: {up: 1Gbit/s, down: 1Gbit/s}
+zones: [{name: z, count: 6, hosts: 2}]
+wan: {rtt: 20ms, in: 50Mbit/s, out: 50Mbit/s}
+origin: {zone: "", egress: 1Gbit/s, rtt: 20ms, per_connection: 100kB/s}
+layers: [{size: 16MB}]
+pull: {manifest: true}`, Options{})
+	if r.LastS > 40 {
+		t.Errorf("the last host needs %.1f s", r.LastS)
+	}
+}
+
+// Among the victims are nodes that have delegated parts, and nodes that read them. The run ends with an
+// error if a node still sends to a lost one. A zone's link needs 10 s for the layer.
+func TestSurvivorsTakeOverDelegatedPartsAtOnce(t *testing.T) {
+	for seed := range uint64(6) {
+		r := mustRun(t, `
+host: {up: 1Gbit/s, down: 1Gbit/s}
+zones: [{name: z, count: 6, hosts: 2}]
+wan: {rtt: 20ms, in: 20Mbit/s, out: 20Mbit/s}
+origin: {zone: "", egress: 1Gbit/s, rtt: 20ms}
+layers: [{size: 24MB}]
+pull: {manifest: true}
+faults: [{at: 1.5s, kill: 40%}]`, Options{Seed: seed + 1})
+		if r.Failed > 0 || r.LastS > 15 {
+			t.Errorf("seed %d: %d pulls have failed, and the last host needs %.1f s", seed+1, r.Failed, r.LastS)
 		}
 	}
 }

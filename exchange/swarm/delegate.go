@@ -21,14 +21,14 @@ const (
 	leadTrips = 10
 	// slowerReader is how many times as long as this node another may need for a piece.
 	slowerReader = 3
-	// slowestPiece is how long a piece may take if the origin has no more to give, so that all parts
-	// share the rate of the one request. Clients wait that long for a byte.
-	slowestPiece = 6 * time.Second
+	// maxPartTimeout is the longest wait for the next piece of a part.
+	maxPartTimeout = 2 * lastResort
 )
 
 // delegation is a part of a request that another node was asked to read.
 type delegation struct {
 	from       *fetch
+	to         PeerID
 	first, end PieceIndex
 	appeared   int           // how many of its pieces
 	progressAt Time          // when the last of them appeared, or the part was delegated
@@ -43,8 +43,10 @@ func (o *originReads) isDelegated(p PieceIndex) bool {
 }
 
 // checkDelegations stops each request that has come to a part which another node is reading. It takes
-// back the parts that make no progress, unless a request has yet to stop there.
+// back the parts that make no progress or have lost their reader, unless a request has yet to stop
+// there. It also stops reading for a node that is lost.
 func (o *originReads) checkDelegations() {
+	o.stopIf(o.isOrphaned)
 	for i := range o.delegated {
 		d := &o.delegated[i]
 		o.countAppeared(d)
@@ -52,14 +54,15 @@ func (o *originReads) checkDelegations() {
 			continue
 		}
 		// A weak origin slows all requests down. A part has to keep up only with our own request.
-		d.timeout = max(d.timeout, slowerReader*o.now.Sub(d.from.pieceAt))
+		d.timeout = max(d.timeout, min(slowerReader*o.now.Sub(d.from.pieceAt), maxPartTimeout))
 		if d.appeared > 0 && d.covers(d.from.next) {
 			o.stop(d.from)
 		}
 	}
 	o.delegated = slices.DeleteFunc(o.delegated, func(d delegation) bool {
 		stopsRequest := d.appeared > 0 && o.find(d.from.id) != nil
-		return !stopsRequest && o.now.Sub(d.progressAt) > d.timeout
+		hasFailed := o.member(d.to) == nil || o.now.Sub(d.progressAt) > d.timeout
+		return hasFailed && !stopsRequest
 	})
 }
 
@@ -124,8 +127,7 @@ func (o *originReads) delegate(f *fetch, rate float64) {
 	}
 	lead := fewPieces + int(rate*(leadTrips*farthest).Seconds())/int(b.layout.PieceSize)
 	pieces := f.left() - lead
-	bearable := int(rate*slowestPiece.Seconds()) / int(b.layout.PieceSize)
-	parts := min(len(readers), pieces/fewPieces, o.affordedRequests(), bearable)
+	parts := min(len(readers), pieces/fewPieces, o.affordedRequests())
 	if parts < 2 || timeFor(int64(pieces)*b.layout.PieceSize, rate) < o.stretched(delegateTime) {
 		return
 	}
@@ -140,7 +142,7 @@ func (o *originReads) delegate(f *fetch, rate float64) {
 		}
 		first, end := start(part), start(part+1)
 		o.send(m.ID, Delegate{Digest: b.digest, Pieces: Units{First: uint32(first), Count: uint32(end - first)}})
-		o.delegated = append(o.delegated, delegation{from: f, first: first, end: end, progressAt: o.now, timeout: timeout})
+		o.delegated = append(o.delegated, delegation{from: f, to: m.ID, first: first, end: end, progressAt: o.now, timeout: timeout})
 	}
 }
 
@@ -202,7 +204,7 @@ func (o *originReads) handleDelegate(from *member, msg Delegate) {
 	}
 }
 
-// forgetPeer stops what a lost peer has delegated, because the next holder of its lease reads that.
-func (o *originReads) forgetPeer(id PeerID) {
-	o.stopIf(func(f *fetch) bool { return f.leasedBy == id })
+// isOrphaned reports whether a lost peer has delegated a fetch. The next holder of its lease reads that.
+func (o *originReads) isOrphaned(f *fetch) bool {
+	return f.leasedBy != "" && o.member(f.leasedBy) == nil
 }
