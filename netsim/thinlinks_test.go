@@ -170,6 +170,23 @@ pull: {manifest: true}`, egress), Options{Seed: seed + 1})
 	}
 }
 
+// The first request for a layer covers two stripes. Nobody else may lease the second one once it is delegated.
+func TestDelegatedStripeKeepsItsLease(t *testing.T) {
+	for seed := range uint64(8) {
+		r := mustRun(t, `
+host: {up: 1Gbit/s, down: 1Gbit/s}
+zones: [{name: z, count: 5, hosts: 2}]
+wan: {rtt: 20ms, in: 20Mbit/s, out: 20Mbit/s}
+origin: {zone: "", egress: 30Mbit/s, rtt: 20ms, per_connection: 500kB/s}
+layers: [{size: 2MB}, {size: 21MB}, {size: 20MB}]
+pull: {manifest: true}
+swarm: {wait_for_peers: "true"}`, Options{Seed: seed + 1})
+		if r.OriginCopies > 1.06 {
+			t.Errorf("seed %d: %.2f copies left the registry", seed+1, r.OriginCopies)
+		}
+	}
+}
+
 // One connection needs 160 s for the layer.
 func TestZonesShareALayerIfEachConnectionIsSlow(t *testing.T) {
 	r := mustRun(t, `
@@ -185,7 +202,7 @@ pull: {manifest: true}`, Options{})
 }
 
 // Among the victims are nodes that have delegated parts, and nodes that read them. The run ends with an
-// error if a node still sends to a lost one. A zone's link needs 10 s for the layer.
+// error if a node still sends to a lost one.
 func TestSurvivorsTakeOverDelegatedPartsAtOnce(t *testing.T) {
 	for seed := range uint64(6) {
 		r := mustRun(t, `
@@ -196,8 +213,8 @@ origin: {zone: "", egress: 1Gbit/s, rtt: 20ms}
 layers: [{size: 24MB}]
 pull: {manifest: true}
 faults: [{at: 1.5s, kill: 40%}]`, Options{Seed: seed + 1})
-		if r.Failed > 0 || r.LastS > 15 {
-			t.Errorf("seed %d: %d pulls have failed, and the last host needs %.1f s", seed+1, r.Failed, r.LastS)
+		if r.Failed > 0 || r.LongestWaitS > 5 {
+			t.Errorf("seed %d: %d pulls have failed, and a client waits %.1f s for a byte", seed+1, r.Failed, r.LongestWaitS)
 		}
 	}
 }

@@ -42,6 +42,9 @@ func (o *originReads) isDelegated(p PieceIndex) bool {
 	return slices.ContainsFunc(o.delegated, func(d delegation) bool { return d.covers(p) })
 }
 
+// lacksReader reports whether only the origin has a piece, and this node neither reads nor has delegated it.
+func (o *originReads) lacksReader(p PieceIndex) bool { return o.b.needsOrigin(p) && !o.isDelegated(p) }
+
 // checkDelegations stops each request that has come to a part which another node is reading. It takes
 // back the parts that make no progress or have lost their reader, unless a request has yet to stop
 // there. It also stops reading for a node that is lost.
@@ -199,7 +202,7 @@ func (o *originReads) handleDelegate(from *member, msg Delegate) {
 		return
 	}
 	first := PieceIndex(msg.Pieces.First)
-	if n := b.runFrom(first, int(msg.Pieces.Count), b.needsOrigin); n > 0 {
+	if n := b.runFrom(first, int(msg.Pieces.Count), o.lacksReader); n > 0 {
 		o.fetchRun(first, n, FirstCopy).leasedBy = from.ID
 	}
 }
