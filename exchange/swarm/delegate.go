@@ -100,10 +100,17 @@ func (o *originReads) delegateSlow() {
 	}
 	rate := own.at(o.now)/float64(o.countFetches()) + 1
 	for _, f := range o.fetches {
-		if !f.delegates && o.hasLease(f) {
+		if f.mayBeSlow() && !f.delegates && o.hasLease(f) {
 			o.delegate(f, rate)
 		}
 	}
+}
+
+// mayBeSlow reports whether a fetch brings bytes, and would take long even at the rate of its quickest
+// piece. Otherwise the origin or this host has only paused.
+func (f *fetch) mayBeSlow() bool {
+	isQuick := f.quickest > 0 && time.Duration(f.left())*f.quickest < delegateTime
+	return f.speed.bytes > 0 && !isQuick
 }
 
 // hasLease reports whether a fetch brings first copies, and no other node has delegated it.

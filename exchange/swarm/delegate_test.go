@@ -99,6 +99,22 @@ func TestSmallBlobStaysInOneRequest(t *testing.T) {
 	}
 }
 
+// A busy registry or host pauses for a moment, and is then as fast as before.
+func TestShortPauseOfAFastOriginCostsNoRequest(t *testing.T) {
+	for piece := 2; piece < 16; piece += 2 {
+		net := netWithoutRaces(16*mib, 200e6, false, "a", "b", "c")
+		net.Origin.Stall = func(_ swarm.PeerID, p int) time.Duration {
+			if p == piece {
+				return 400 * time.Millisecond
+			}
+			return 0
+		}
+		if got := pullEverywhere(t, net); got.requests != 1 {
+			t.Errorf("a pause before piece %d has cost %d requests", piece, got.requests)
+		}
+	}
+}
+
 func TestDelegatingReaderGoesOnIfRangesAreIgnored(t *testing.T) {
 	net := netWithoutRaces(16*mib, 1e6, false, "a", "b", "c")
 	net.Origin.NoRange = true
