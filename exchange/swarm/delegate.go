@@ -19,7 +19,7 @@ const (
 	readSettleTime, readSettleTrips = 150 * time.Millisecond, 8
 	// leadTrips is how many round trips to the origin another node needs until its first piece is known.
 	leadTrips = 10
-	// slowerReader is how many times as long as this node another may need for a piece.
+	// The reader of a part may need slowerReader times as long for a piece as this node does.
 	slowerReader = 3
 	// maxPartTimeout is the longest wait for the next piece of a part.
 	maxPartTimeout = 2 * lastResort
@@ -42,7 +42,8 @@ func (o *originReads) isDelegated(p PieceIndex) bool {
 	return slices.ContainsFunc(o.delegated, func(d delegation) bool { return d.covers(p) })
 }
 
-// lacksReader reports whether only the origin has a piece, and this node neither reads nor has delegated it.
+// lacksReader reports whether only the origin has a piece, and this node has neither requested nor
+// delegated it.
 func (o *originReads) lacksReader(p PieceIndex) bool { return o.b.needsOrigin(p) && !o.isDelegated(p) }
 
 // checkDelegations stops each request that has come to a part which another node is reading. It takes
@@ -214,7 +215,8 @@ func (o *originReads) handleDelegate(from *member, msg Delegate) {
 	}
 }
 
-// isOrphaned reports whether a lost peer has delegated a fetch. The next holder of its lease reads that.
+// isOrphaned reports whether the node that delegated a fetch is lost. The next holder of the lease
+// then reads those pieces.
 func (o *originReads) isOrphaned(f *fetch) bool {
 	return f.leasedBy != "" && o.member(f.leasedBy) == nil
 }
