@@ -19,8 +19,8 @@
 //
 // After Partial.Postpone nothing forces the blob to the disk, and Run syncs it later (unsynced.go).
 //
-// Store.Put does all of that at once for a small blob in memory. If the size is known only after the
-// last byte, the blob goes into a Spool before Begin.
+// Store.Put does all of that at once for a small blob in memory, also while a Partial of it is open.
+// If the size is known only after the last byte, the blob goes into a Spool before Begin.
 //
 // # Files
 //
@@ -123,7 +123,7 @@
 // Partial are written in parallel; Reset, Commit, Discard and Close wait for writes in progress.
 // Each open Partial has goroutines to hash and to flush, which run while there is work
 // and end at Close. OnEvict functions run in the goroutine whose call made the blob leave, with no
-// lock held.
+// lock held but that of the blob which a Begin or Put is writing.
 //
 // # Limits
 //

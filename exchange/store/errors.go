@@ -15,7 +15,7 @@ var (
 	ErrCorrupt        = errors.New("blob has changed on disk")          // the store stops using it
 	ErrIncomplete     = errors.New("pieces are missing")                // of a Partial
 	ErrNoSpace        = errors.New("no space in store")                 // capacity, MinFree or disk
-	ErrInUse          = errors.New("blob is in use")                    // by a Partial, Blob or Put
+	ErrInUse          = errors.New("blob is in use")                    // by a Partial or Blob
 	ErrComplete       = errors.New("blob is already complete")          // open it with Get
 	ErrConflict       = errors.New("piece is stored with another hash") // Reset drops it
 	ErrClosed         = errors.New("closed")

@@ -214,8 +214,10 @@ func (x *storeModel) Put(t *rapid.T) {
 	switch {
 	case b.complete:
 		want(t, err, nil)
-	case b.partial != nil:
-		want(t, err, ErrInUse)
+	case b.partial != nil: // TestPutWhilePartialIsOpen tests what the partial's owner sees
+		want(t, err, nil)
+		want(t, b.partial.Close(), nil)
+		b.complete, b.held, b.partial = true, nil, nil
 	case x.m.cap > 0 && x.bytesInUse(b)+modelSize > x.m.cap:
 		want(t, err, ErrNoSpace)
 		b.held = nil // Put removed the closed partial first

@@ -55,10 +55,10 @@ type Partial struct {
 	journal *journal
 	hasher  *hasher
 
-	unflushed atomic.Int64   // bytes written since flushSoon began the last flush
-	flushing  atomic.Bool    // that flush is under way
-	flushes   sync.WaitGroup // the goroutines of flushSoon and writeOut
-	postpone  func() bool    // see Postpone
+	unflushed atomic.Int64                // bytes written since flushSoon began the last flush
+	flushing  atomic.Bool                 // that flush is under way
+	flushes   sync.WaitGroup              // the goroutines of flushSoon and writeOut
+	postpone  atomic.Pointer[func() bool] // see Postpone
 
 	mu       sync.Mutex
 	cond     sync.Cond // signals changes of access, writers and the state of pieces

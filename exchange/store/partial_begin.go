@@ -18,7 +18,7 @@ import (
 // layout, Begin hashes them (about 0.4 s for each GB on two cores) and keeps those that match the
 // journal. Pieces of another layout are thrown away.
 //
-// ErrComplete: the store has the blob. ErrInUse: a Partial or Put of it is in progress.
+// ErrComplete: the store has the blob. ErrInUse: a Partial of it is open.
 // ErrNoSpace: the blob does not fit even after evicting everything unused.
 func (s *Store) Begin(d digest.Digest, size, pieceSize int64) (*Partial, error) {
 	return s.begin(d, size, pieceSize, false, false)
@@ -44,6 +44,7 @@ func (s *Store) begin(d digest.Digest, size, pieceSize int64, sparse, forClient 
 		return nil, err
 	}
 	defer s.ops.Done()
+	defer s.beginning.lock(d)()
 	disk, err := s.diskSpace()
 	if err != nil {
 		return nil, err

@@ -17,12 +17,13 @@ const (
 // Postpone leaves the disk to other programs as long as the function while returns true. During
 // that time the partial does not flush its pieces, and Commit does not sync them (unsynced.go).
 // Call it before the first write.
-func (p *Partial) Postpone(while func() bool) { p.postpone = while }
+func (p *Partial) Postpone(while func() bool) { p.postpone.Store(&while) }
 
 // isPostponed reports whether the blob may stay in the page cache for now. A File may not: without
 // its sidecar, nothing could check it after a power loss.
 func (p *Partial) isPostponed() bool {
-	return p.postpone != nil && p.postpone() && !IsFile(p.e.digest) && !p.s.syncFailed.Load()
+	while := p.postpone.Load()
+	return while != nil && (*while)() && !IsFile(p.e.digest) && !p.s.syncFailed.Load()
 }
 
 // flushPiece decides when a piece that has just been written goes to the disk.

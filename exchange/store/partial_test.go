@@ -159,9 +159,6 @@ func TestLifecycle(t *testing.T) {
 	if err := s.Delete(d); !errors.Is(err, ErrInUse) {
 		t.Errorf("delete of a live partial: %v", err)
 	}
-	if err := s.Put(d, "", data); !errors.Is(err, ErrInUse) {
-		t.Errorf("put over a live partial: %v", err)
-	}
 	if _, err := s.Get(d); !errors.Is(err, ErrNotFound) {
 		t.Errorf("get of a live partial: %v", err)
 	}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -10,8 +11,11 @@ import (
 
 // Put stores a small blob from memory, such as a manifest, with its media type of at most
 // MaxMediaType bytes ("" if unknown). If the store has the blob already, Put only updates the
-// media type, unless that is empty. ErrDigestMismatch if data does not match d, ErrInUse while
-// a Partial of it is open. Put waits for the disk only for some updates (mayPostponeMediaType).
+// media type, unless that is empty. ErrDigestMismatch if data does not match d.
+//
+// If a Partial of the blob is open, Put writes its missing pieces and commits it. A Partial with
+// another size or with wrong pieces is discarded. Put waits for the disk only for that commit, and
+// for some updates (mayPostponeMediaType).
 func (s *Store) Put(d digest.Digest, mediaType string, data []byte) (err error) {
 	defer describe("put", d, &err)
 	if len(mediaType) > MaxMediaType {
@@ -25,6 +29,13 @@ func (s *Store) Put(d digest.Digest, mediaType string, data []byte) (err error) 
 	if content, _ := Content(d); content.Algorithm().FromBytes(data) != content {
 		return ErrDigestMismatch
 	}
+	defer s.beginning.lock(d)()
+	if p := s.openPartialOf(d); p != nil {
+		if err := p.complete(data); err != nil {
+			log.Debugw("replacing a partial blob", "blob", d, "err", err)
+			_ = p.Discard() // the files are gone even after an error
+		}
+	}
 	e := &entry{digest: d, layout: l, mediaType: mediaType}
 	err = s.create(e, func() demand { return newBlob(l.size) }, func() error { return s.putFiles(e, data) })
 	if errors.Is(err, ErrComplete) {
@@ -32,6 +43,36 @@ func (s *Store) Put(d digest.Digest, mediaType string, data []byte) (err error) 
 		return s.setMediaType(d, mediaType)
 	}
 	return err
+}
+
+// openPartialOf returns the Partial that is writing d, or nil.
+func (s *Store) openPartialOf(d digest.Digest) *Partial {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.entries[d]; e != nil && e.state == stateOpen {
+		return e.partial
+	}
+	return nil
+}
+
+// complete writes the missing pieces from data, which is the whole blob, and commits the partial.
+// The partial's owner may go on: its FinishPiece and Commit succeed, as they do when repeated.
+func (p *Partial) complete(data []byte) error {
+	if p.layout.size != int64(len(data)) {
+		return ErrConflict
+	}
+	for i := range p.pieces {
+		off, n := p.layout.span(i)
+		piece := data[off : off+n]
+		if err := p.FinishPiece(i, 0, piece, sha256.Sum256(piece), Step{}, nil); err != nil {
+			return err
+		}
+	}
+	b, err := p.Commit(context.Background())
+	if err != nil {
+		return err
+	}
+	return b.Close()
 }
 
 // putFiles writes the data and sidecar of a new entry and marks it complete.

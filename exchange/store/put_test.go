@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -154,5 +155,86 @@ func TestPostponedMediaTypeAfterPowerLoss(t *testing.T) {
 				t.Errorf("after call %d, %s: media type %q", at, fate, i.MediaType)
 			}
 		}
+	}
+}
+
+func TestPutWhilePartialIsOpen(t *testing.T) {
+	const size = 3 * smallPieces
+	data := sample(1, size)
+	d := digest.FromBytes(data)
+	for _, row := range []struct {
+		name   string
+		source []byte // of the partial
+		held   []int
+		sparse bool
+		want   error // for the partial's owner, when it goes on
+	}{
+		{name: "no pieces", source: data},
+		{name: "some pieces", source: data, held: []int{1}},
+		{name: "all pieces", source: data, held: []int{0, 1, 2}},
+		{name: "sparse", source: data, held: []int{2}, sparse: true},
+		{name: "wrong piece", source: sample(2, size), held: []int{1}, want: ErrClosed},
+		{name: "wrong size", source: sample(1, size+1), want: ErrClosed},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			s := tempStore(t)
+			p, err := s.begin(d, int64(len(row.source)), smallPieces, row.sparse, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			writePieces(t, p, row.source, row.held...)
+			if err := s.Put(d, manifestType, data); err != nil {
+				t.Fatal(err)
+			}
+			mustRead(t, s, data)
+
+			piece, sum := pieceOf(p.layout, row.source, 0)
+			if err := p.WritePiece(0, piece, sum, nil); !errors.Is(err, row.want) {
+				t.Errorf("the owner's write: %v, want %v", err, row.want)
+			}
+			b, err := p.Commit(t.Context())
+			if !errors.Is(err, row.want) {
+				t.Errorf("the owner's commit: %v, want %v", err, row.want)
+			}
+			if err == nil {
+				b.Close()
+			}
+			if err := p.Discard(); err != nil {
+				t.Error(err)
+			}
+			for range 2 {
+				if info, err := s.Stat(d); err != nil || info.MediaType != manifestType || s.Usage().Bytes != size {
+					t.Errorf("%+v, %v, usage %+v", info, err, s.Usage())
+				}
+				mustRead(t, s, data)
+				s = s.reopened(t)
+			}
+		})
+	}
+}
+
+func TestPutSucceedsAtAnyMomentOfAFetch(t *testing.T) {
+	s := tempStore(t)
+	for i := range uint64(100) {
+		data := sample(i, 2*smallPieces)
+		d := digest.FromBytes(data)
+		var fetch sync.WaitGroup
+		fetch.Go(func() {
+			for {
+				p, err := s.Begin(d, int64(len(data)), smallPieces)
+				if err != nil {
+					return
+				}
+				p.Postpone(func() bool { return true })
+				piece, sum := pieceOf(p.layout, data, 0)
+				_ = p.WritePiece(0, piece, sum, nil) // Put may have discarded p
+				_ = p.Close()
+			}
+		})
+		if err := s.Put(d, manifestType, data); err != nil {
+			t.Fatal(err)
+		}
+		fetch.Wait()
+		mustRead(t, s, data)
 	}
 }

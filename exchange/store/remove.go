@@ -14,7 +14,7 @@ import (
 
 // OnEvict adds a function to call after a blob, complete or not, has left the store, be it
 // evicted, deleted or found damaged. It runs in the goroutine whose call made the blob leave,
-// with no lock held. The blob may be back by then.
+// and must not call Begin or Put. The blob may be back by then.
 func (s *Store) OnEvict(f func(digest.Digest)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

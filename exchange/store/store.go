@@ -42,6 +42,9 @@ type Store struct {
 	syncFailed atomic.Bool
 	pinsDue    atomic.Bool // Run has to call copyPinned
 
+	// beginning is held during Begin and Put, so that Put finds a blob's Partial either open or
+	// not begun. Taken before all other locks.
+	beginning nameLocks
 	// roomMu is held from the check of the free space until disk blocks are reserved for the new
 	// blob, so that the same space is not given out twice. Taken before mu.
 	roomMu  sync.Mutex

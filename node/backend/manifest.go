@@ -72,7 +72,7 @@ func (b *Mesh) Put(ref oci.Ref, d digest.Digest, mediaType string, data []byte, 
 
 func (b *Mesh) putManifest(name digest.Digest, mediaType string, data []byte, private bool) error {
 	err := b.Store.Put(name, mediaType, data)
-	if !private && (err == nil || errors.Is(err, store.ErrInUse)) { // it may be arriving from a peer
+	if !private && err == nil {
 		b.Store.MarkPublic(name)
 	}
 	return err
