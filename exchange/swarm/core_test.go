@@ -449,3 +449,29 @@ func TestSparseSessionGreetsNewMember(t *testing.T) {
 		t.Errorf("the new member gets %+v", msgs)
 	}
 }
+
+// On a full link a response may stall. The next request goes on with the blob, so its client need not
+// read a second copy. That is not so if the origin does not respond at all.
+func TestBlobIsExpectedAfterABrokenResponse(t *testing.T) {
+	const size = 400 << 10
+	for _, responded := range []bool{true, false} {
+		s := newScript(t)
+		acts := append(s.want(size), s.step(Held{Digest: s.d, Size: size, Have: NewBitmap(LayoutOf(size).Pieces())})...)
+		acts = append(acts, s.step(ProvidersFound{Digest: s.d, Done: true})...)
+		acts = append(acts, s.pass(time.Second)...)
+		i := slices.IndexFunc(acts, func(a Action) bool { _, ok := a.(FetchOrigin); return ok })
+		if i < 0 {
+			t.Fatal("the origin is not read")
+		}
+		id := acts[i].(FetchOrigin).Fetch
+		if responded {
+			s.step(OriginSized{Digest: s.d, Fetch: id, Size: size, Ranges: true})
+		}
+		s.pass(15 * time.Second)
+		s.step(OriginFailed{Digest: s.d, Fetch: id, Kind: OriginUnreachable})
+		s.pass(5 * time.Second)
+		if expected := s.c.Expects(s.d, false); expected != responded {
+			t.Errorf("the origin has responded: %v, but the blob is expected: %v", responded, expected)
+		}
+	}
+}
