@@ -51,6 +51,7 @@
 //	loop.go         the core's event loop and inbox; act maps every action to a function
 //	hostmeter.go    tell the core how busy this host is, and which limits it has
 //	open.go         Open, Stat and Has; demand.go reads the request for the core
+//	queue.go        AwaitTurn: how many blobs are fetched for clients at a time (package fetchqueue)
 //	handle.go       Handle: an open blob
 //	reader.go       Reader
 //	receipt.go      which bytes a reader has delivered, and how they are checked afterwards
@@ -77,6 +78,7 @@
 //
 //	todisk.go       Fetch: onto the disk, without a reader
 //	prefetch.go     Prefetch: onto the disk, for a client that is expected soon
+//	passedon.go     Keeper: store a blob that its client has got past the exchange
 //	public.go       which blobs a request without credentials gets
 //	confirm.go      finds out whether a blob that came with credentials is public
 //	ranges.go       several ranges at once: whether their pieces are worth it, and fetching them together

@@ -9,6 +9,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/exchange/fetchqueue"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
@@ -73,10 +74,11 @@ type pulls struct {
 	closing map[digest.Digest]*pull // ended, and closing their partial blobs
 	stopped bool
 	traces  *tracing.Tracer
+	queue   *fetchqueue.Queue // is told when pulls start and end, by their ids
 }
 
 func newPulls() pulls {
-	return pulls{active: make(map[digest.Digest]*pull), closing: make(map[digest.Digest]*pull)}
+	return pulls{active: make(map[digest.Digest]*pull), closing: make(map[digest.Digest]*pull), queue: fetchqueue.New()}
 }
 
 // get returns the pull of the blob with a name or an id, nil if there is none.
@@ -96,6 +98,7 @@ func (t *pulls) getOrStart(d digest.Digest) *pull {
 		p = newPull(d, t.closing[id])
 		p.trace = t.traces.Blob(contentOf(d))
 		t.active[id] = p
+		t.queue.Started(id, p.bytesIn.fromNetwork)
 	}
 	return p
 }
@@ -145,6 +148,7 @@ func (t *pulls) leave(p *pull) bool {
 	}
 	delete(t.active, p.id)
 	close(p.left)
+	t.queue.Ended(p.id)
 	return true
 }
 

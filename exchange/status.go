@@ -20,6 +20,7 @@ type Status struct {
 	OriginRequests int64         `json:"origin_requests"` // ranges asked for
 	DuplicateBytes int64         `json:"duplicate_bytes"` // received over the network and not used
 	Pulls          []Pull        `json:"pulls"`           // under way, oldest first
+	Queued         int           `json:"queued"`          // blobs that wait for their turn, and are not in Pulls yet
 	Quarantined    []Quarantined `json:"quarantined"`
 	StreamedBytes  int64         `json:"streamed_bytes"`     // delivered to local readers from memory, and not stored
 	NotKept        *Shortage     `json:"not_kept,omitempty"` // why blobs are not stored; absent while they are
@@ -91,6 +92,7 @@ func (x *Exchange) Status() Status {
 		StreamedBytes:  x.counters.streamed.Load(),
 		NotKept:        x.storage.disk.shortage(),
 		Pulls:          []Pull{},
+		Queued:         x.pulls.queue.Waiting(),
 		Quarantined:    x.quarantine.list(),
 	}
 	st.BytesIn.Origin += passedOn
@@ -151,6 +153,8 @@ type account struct{ disk, zone, otherZone, origin atomic.Int64 }
 func (a *account) sources() Sources {
 	return Sources{Disk: a.disk.Load(), Zone: a.zone.Load(), OtherZone: a.otherZone.Load(), Origin: a.origin.Load()}
 }
+
+func (a *account) fromNetwork() int64 { return a.zone.Load() + a.otherZone.Load() + a.origin.Load() }
 
 // peer returns the counter for a peer: that of all peers in this node's zone if sameZone is true,
 // else that of all peers in other zones.

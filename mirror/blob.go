@@ -15,6 +15,7 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 	"github.com/meshd-project/meshd/mirror/content"
+	"github.com/meshd-project/meshd/mirror/internal/overdue"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/outcome"
 	"github.com/meshd-project/meshd/mirror/send"
@@ -70,8 +71,9 @@ func (d *delivery) respond(w http.ResponseWriter, began time.Time, access names.
 		return d.response.End(nil)
 	}
 	d.scheduleHeader(began, access)
-	d.stopFailover = d.scheduleFailover(began, cancel)
-	defer d.stopFailover()
+	d.failover = d.scheduleFailover(began, cancel)
+	defer d.failover.Stop()
+	defer d.leaveQueue()
 	err := access.Read(ctx, d)
 	if err != nil && errors.Is(context.Cause(ctx), errFailover) {
 		err = errFailover
@@ -93,10 +95,11 @@ type delivery struct {
 	r  *http.Request
 	rq request
 
-	response     *send.Response
-	followed     partRequest
-	sent         int64  // bytes that the client has got
-	stopFailover func() // see scheduleFailover
+	response *send.Response
+	followed partRequest
+	sent     int64          // bytes that the client has got
+	failover *overdue.Timer // see scheduleFailover
+	leave    func()         // gives up the blob's place in the queue; nil until awaitTurn
 }
 
 // answer describes the response for a blob of some size, which may be -1.
@@ -106,7 +109,7 @@ func (d *delivery) answer(size int64) send.Answer {
 		Header: http.Header{"Content-Type": {oci.TypeUnknown}, "Docker-Content-Digest": {d.rq.digest.String()}},
 		Sent: func(n int64) {
 			if d.sent == 0 {
-				d.stopFailover()
+				d.failover.Stop()
 			}
 			d.sent += n
 			d.m.stats.add(&d.m.stats.BlobBytes, n)
@@ -124,9 +127,8 @@ func (d *delivery) HasPublicCopy() bool {
 // Open implements [names.BlobReader].
 func (d *delivery) Open(q fetch.Request) (send.Content, error) {
 	if !q.From.Has(fetch.Direct) {
-		d.stopFailover() // other nodes stand in for a registry that is down or refuses the client
+		d.failover.Stop() // other nodes stand in for a registry that is down or refuses the client
 	}
-	d.followed.allowed() // only now is it known whether the repository is public
 	q.Position = d.m.positions.of(blobIn{d.rq.Ref, d.rq.digest})
 	if q.Size < 0 && d.r.Header.Get("Range") != "" {
 		// A saved grant has no size, and without one a range would wait for the whole blob.
@@ -136,6 +138,8 @@ func (d *delivery) Open(q fetch.Request) (send.Content, error) {
 	if d.rq.client != hostmirrors.NoRuntime {
 		q.From |= fetch.HostMirrors // the client would ask them by itself
 	}
+	d.awaitTurn(q)
+	d.followed.allowed() // only now is it known whether the repository is public
 	blob, err := d.m.content.Open(d.r.Context(), content.Read{
 		Request:          q,
 		OpenEnded:        isOpenRange(d.r.Header.Get("Range")),
@@ -160,11 +164,13 @@ func (d *delivery) Send(blob send.Content) (int64, error) {
 // clientPatience returns how long a client may wait for a mesh that has failed. CRI-O 1.30 to 1.32
 // cancel a pull after 10 s without progress.
 func clientPatience(r *http.Request) time.Duration {
-	if strings.HasPrefix(r.UserAgent(), "cri-o/") {
+	if isCRIO(r) {
 		return 6 * time.Second
 	}
 	return time.Hour
 }
+
+func isCRIO(r *http.Request) bool { return strings.HasPrefix(r.UserAgent(), "cri-o/") }
 
 // wantedRanges returns the ranges that a request asks for, or nil if it asks for the whole blob. size
 // is the expected size of the blob, which may be wrong or unknown.

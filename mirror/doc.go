@@ -31,6 +31,7 @@
 //	  AllowBlob      mirror/names  may this client read the blob? The registry decides
 //	  Read           mirror/names  with which credentials does the mesh get it?
 //	    Open          blob.go
+//	      awaitTurn   queue.go     waits while the node fetches dozens of other blobs
 //	      allowed     prefetch.go  from the second layer on, the layers above are prefetched
 //	      Open     mirror/content  finds it in the mesh, or else at the registry
 //	    confirmBlob  mirror/names  has the registry confirmed that the repository has a private blob?
@@ -52,6 +53,7 @@
 //	limitedbuild.go when a build gets a cached manifest under a rate limit, without a challenge
 //	manifest.go     bring manifests to the client
 //	blob.go         bring blobs to the client
+//	queue.go        how long a client waits for its blob's turn
 //	earlyheader.go  the header of a late blob, before containerd gives up
 //	failover.go     sends containerd on to its next source if a blob does not begin
 //	positions.go    where layers are in their images, so that the lowest is fetched first

@@ -95,11 +95,11 @@ func (h failovers) add(key salted.Hash, ref oci.Ref, waited time.Duration) {
 	h.repositories.Add(ref, time.Now())
 }
 
-// scheduleFailover calls cancel with errFailover when the client should try its next source. Call
-// stop at the first byte and at the end of the request.
-func (d *delivery) scheduleFailover(began time.Time, cancel context.CancelCauseFunc) (stop func()) {
+// scheduleFailover calls cancel with errFailover when the client should try its next source. Stop
+// the timer at the first byte and at the end of the request.
+func (d *delivery) scheduleFailover(began time.Time, cancel context.CancelCauseFunc) *overdue.Timer {
 	if !asksMirror(d.r) {
-		return func() {}
+		return nil
 	}
 	key, ref := d.key(), d.rq.Ref
 	timeout := d.m.failovers.begin(key, ref)
@@ -110,11 +110,10 @@ func (d *delivery) scheduleFailover(began time.Time, cancel context.CancelCauseF
 	if d.m.origin.HasOwnRoute(ref.Registry) || d.m.names.Away(ref) {
 		timeout = max(timeout, lastFailoverTimeout)
 	}
-	timer := overdue.After(max(timeout-time.Since(began), minFailoverTimeout), d.isFailoverUseless, func() {
+	return overdue.After(max(timeout-time.Since(began), minFailoverTimeout), d.isFailoverUseless, func() {
 		d.m.failovers.add(key, ref, timeout)
 		cancel(errFailover)
 	})
-	return timer.Stop
 }
 
 // isFailoverUseless reports whether the client would do no better by itself, because this host has

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -24,6 +25,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
@@ -43,6 +45,10 @@ type fakeBlobs struct {
 	blobs map[digest.Digest]*fakeBlob
 	wants []fetch.Request
 	open  int // blobs that are not closed
+
+	queued  time.Duration // how long each blob would have to wait for its turn
+	places  int           // taken in the queue
+	keepers []*fakeKeeper
 }
 
 // fakeBlob is a blob that fails as a test tells it to.
@@ -122,6 +128,39 @@ func (*fakeBlobs) HasRoom([]fetch.Request) bool                    { return true
 func (*fakeBlobs) Offered(context.Context, fetch.Request) bool     { return false }
 func (*fakeBlobs) WorthPieces(context.Context, fetch.Request) bool { return true }
 func (*fakeBlobs) IsQueued(context.Context, oci.Ref) bool          { return false }
+
+func (f *fakeBlobs) AwaitTurn(ctx context.Context, _ fetch.Request, maxWait time.Duration) (leave func()) {
+	sleep.For(ctx, min(f.queued, maxWait))
+	take := func(n int) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.places += n
+	}
+	take(1)
+	return func() { take(-1) }
+}
+
+func (f *fakeBlobs) NewKeeper(fetch.Request) exchange.Keeper {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	k := &fakeKeeper{sum: digest.Canonical.Hash()}
+	f.keepers = append(f.keepers, k)
+	return k
+}
+
+// fakeKeeper notes what was done with the copy of a blob that is passed on.
+type fakeKeeper struct {
+	sum                  hash.Hash
+	kept, public, closed bool
+}
+
+func (k *fakeKeeper) Write(p []byte) (int, error) { return k.sum.Write(p) }
+func (k *fakeKeeper) Close()                      { k.closed = true }
+
+func (k *fakeKeeper) Keep(public bool) {
+	k.kept = true
+	k.public = public
+}
 
 func (f *fakeBlobs) opened() int {
 	f.mu.Lock()

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/fetch"
@@ -155,5 +157,48 @@ func TestMeshSendsARangeThatCannotBePassedOn(t *testing.T) {
 	rec := w.do(http.MethodGet, target, "Range", "bytes=1000-1999")
 	if rec.Code != http.StatusPartialContent || !bytes.Equal(rec.Body.Bytes(), b.data[1000:2000]) {
 		t.Errorf("status %d, %d bytes", rec.Code, rec.Body.Len())
+	}
+}
+
+func TestBlobThatIsPassedOnIsKept(t *testing.T) {
+	gone := errors.New("gone")
+	for name, row := range map[string]struct {
+		fail   func(mesh, registry *fakeBlob)
+		header string
+		kept   bool
+	}{
+		"the mesh fails at once":   {fail: func(b, _ *fakeBlob) { b.openErr = gone }, kept: true},
+		"the mesh fails midway":    {fail: func(b, _ *fakeBlob) { b.cutAt, b.cutErr = 300_000, gone }, kept: true},
+		"the mesh loses its bytes": {fail: func(b, _ *fakeBlob) { b.cutAt, b.cutErr, b.lost = 300_000, gone, true }, kept: true},
+		"the disk has no room":     {fail: func(b, _ *fakeBlob) { b.openErr = store.ErrNoSpace }},
+		"only a range":             {fail: func(b, _ *fakeBlob) { b.openErr = gone }, header: "bytes=1000-"},
+		"the registry breaks off":  {fail: func(b, r *fakeBlob) { b.openErr, r.cutAt, r.cutErr = gone, 300_000, gone }},
+		"the registry's bytes are wrong": {fail: func(b, r *fakeBlob) {
+			b.openErr = gone
+			r.data[0] ^= 1
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, d, b, target := newBlobWorld(t, Config{}, 1<<20)
+			_, atRegistry := w.direct.add(bytes.Clone(b.data))
+			row.fail(b, atRegistry)
+			defer func() {
+				if p := recover(); p != nil && p != http.ErrAbortHandler {
+					panic(p)
+				}
+				kept := false
+				for _, k := range w.mesh.keepers {
+					kept = kept || k.kept
+					isRight := k.public && digest.NewDigest(digest.Canonical, k.sum) == d
+					if !k.closed || k.kept && !isRight {
+						t.Errorf("the copy is %+v", k)
+					}
+				}
+				if kept != row.kept {
+					t.Errorf("kept: %v", kept)
+				}
+			}()
+			w.do(http.MethodGet, target, "Range", row.header)
+		})
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/origin"
 	"github.com/meshd-project/meshd/mirror/origin/origintest"
@@ -26,8 +27,9 @@ import (
 // fakePeers is a mesh that has some manifests and reads others from the fake registry.
 type fakePeers struct {
 	client  *origin.Client
-	alone   bool // there are no other nodes
-	private bool // the manifests in held are private
+	alone   bool          // there are no other nodes
+	private bool          // the manifests in held are private
+	queued  time.Duration // how long each manifest would have to wait for its turn
 
 	mu      sync.Mutex
 	held    map[digest.Digest][]byte // manifests that some node has
@@ -40,6 +42,11 @@ type fakePeers struct {
 }
 
 func (p *fakePeers) AnyConnected(context.Context) bool { return !p.alone }
+
+func (p *fakePeers) AwaitTurn(ctx context.Context, _ fetch.Request, maxWait time.Duration) (leave func()) {
+	sleep.For(ctx, min(p.queued, maxWait))
+	return func() {}
+}
 
 func (p *fakePeers) HasSeeds() bool { return !p.alone }
 
@@ -194,6 +201,22 @@ func TestManifestWhilePeersHang(t *testing.T) {
 		rec := w.do("GET", appPath+"manifests/latest")
 		if rec.Code != 200 || rec.Body.String() != string(img.data) || time.Since(start) != 2*time.Second {
 			t.Errorf("%d after %v", rec.Code, time.Since(start))
+		}
+	})
+}
+
+// The mesh's time for a manifest begins when the manifest has its turn.
+func TestManifestsTimeInTheQueueDoesNotCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, peers := withPeers(t, Config{})
+		defer w.Close()
+		w.addImage(w.origin.repo("h.example", "team/app"), "latest", 100)
+		peers.hang = true
+		peers.queued = time.Hour
+		start := time.Now()
+		rec := w.do("GET", appPath+"manifests/latest")
+		if took := time.Since(start); rec.Code != 200 || took != 12*time.Second {
+			t.Errorf("%d after %v, want 10 s in the queue and 2 s for the mesh", rec.Code, took)
 		}
 	})
 }

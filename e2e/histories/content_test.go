@@ -13,6 +13,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/gateway"
@@ -210,6 +211,9 @@ func (*process) WorthPieces(context.Context, fetch.Request) bool { return true }
 func (*process) IsQueued(context.Context, oci.Ref) bool          { return false }
 func (*process) Expects(context.Context, fetch.Request) bool     { return false }
 func (*process) Joined() bool                                    { return true }
+
+func (*process) AwaitTurn(context.Context, fetch.Request, time.Duration) func() { return func() {} }
+func (*process) NewKeeper(fetch.Request) exchange.Keeper                        { return nil }
 
 func (*process) HubDigest(f hub.File) digest.Digest { return digest.FromString(f.Git) }
 

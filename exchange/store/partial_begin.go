@@ -45,6 +45,11 @@ func (s *Store) begin(d digest.Digest, size, pieceSize int64, sparse, forClient 
 	}
 	defer s.ops.Done()
 	defer s.beginning.lock(d)()
+	return s.openPartial(d, l, sparse, forClient)
+}
+
+// openPartial resumes or creates the partial of a blob. The caller holds the blob's lock in s.beginning.
+func (s *Store) openPartial(d digest.Digest, l pieceLayout, sparse, forClient bool) (p *Partial, err error) {
 	disk, err := s.diskSpace()
 	if err != nil {
 		return nil, err

@@ -1,10 +1,12 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/opencontainers/go-digest"
 )
@@ -30,12 +32,7 @@ func (s *Store) Put(d digest.Digest, mediaType string, data []byte) (err error) 
 		return ErrDigestMismatch
 	}
 	defer s.beginning.lock(d)()
-	if p := s.openPartialOf(d); p != nil {
-		if err := p.complete(data); err != nil {
-			log.Debugw("replacing a partial blob", "blob", d, "err", err)
-			_ = p.Discard() // the files are gone even after an error
-		}
-	}
+	s.completeOpenPartial(d, bytes.NewReader(data), l.size)
 	e := &entry{digest: d, layout: l, mediaType: mediaType}
 	err = s.create(e, func() demand { return newBlob(l.size) }, func() error { return s.putFiles(e, data) })
 	if errors.Is(err, ErrComplete) {
@@ -43,6 +40,19 @@ func (s *Store) Put(d digest.Digest, mediaType string, data []byte) (err error) 
 		return s.setMediaType(d, mediaType)
 	}
 	return err
+}
+
+// completeOpenPartial commits the Partial that is writing d, if there is one, with the bytes of the
+// whole blob. If that fails, it discards the Partial. The caller holds the blob's lock in s.beginning.
+func (s *Store) completeOpenPartial(d digest.Digest, whole io.ReaderAt, size int64) {
+	p := s.openPartialOf(d)
+	if p == nil {
+		return
+	}
+	if err := p.complete(whole, size); err != nil {
+		log.Debugw("replacing a partial blob", "blob", d, "err", err)
+		_ = p.Discard() // the files are gone even after an error
+	}
 }
 
 // openPartialOf returns the Partial that is writing d, or nil.
@@ -55,15 +65,19 @@ func (s *Store) openPartialOf(d digest.Digest) *Partial {
 	return nil
 }
 
-// complete writes the missing pieces from data, which is the whole blob, and commits the partial.
+// complete writes the missing pieces from the whole blob, and commits the partial.
 // The partial's owner may go on: its FinishPiece and Commit succeed, as they do when repeated.
-func (p *Partial) complete(data []byte) error {
-	if p.layout.size != int64(len(data)) {
+func (p *Partial) complete(whole io.ReaderAt, size int64) error {
+	if p.layout.size != size {
 		return ErrConflict
 	}
+	buf := make([]byte, min(size, p.layout.pieceSize))
 	for i := range p.pieces {
 		off, n := p.layout.span(i)
-		piece := data[off : off+n]
+		piece := buf[:n]
+		if _, err := io.ReadFull(io.NewSectionReader(whole, off, n), piece); err != nil {
+			return err
+		}
 		if err := p.FinishPiece(i, 0, piece, sha256.Sum256(piece), Step{}, nil); err != nil {
 			return err
 		}

@@ -8,9 +8,9 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// Spool is a file for a blob whose size nobody knows before its last byte. It takes room on the
-// disk as it grows, and leaves Config.MinFree free. Its bytes do not count for Config.Capacity
-// until Keep. One goroutine uses it.
+// Spool is a file for a blob whose size nobody knows before its last byte, or that comes while a
+// Partial of it may be open. It takes room on the disk as it grows, and leaves Config.MinFree free.
+// Its bytes do not count for Config.Capacity until Keep or Commit. One goroutine uses it.
 type Spool struct {
 	s       *Store
 	name    string // in trash/, so that Open removes it after a crash
@@ -55,6 +55,9 @@ func (p *Spool) Write(b []byte) (wrote int, err error) {
 	return wrote, noSpace(err)
 }
 
+// Size returns how many bytes were written.
+func (p *Spool) Size() int64 { return p.written.n }
+
 // ReadAt implements io.ReaderAt. It returns ErrCorrupt if the file has other bytes than were written.
 func (p *Spool) ReadAt(b []byte, off int64) (int, error) {
 	if off < 0 {
@@ -88,6 +91,32 @@ func (p *Spool) Keep(d digest.Digest, pieceSize int64) (err error) {
 	}
 	p.s.partialClosed(e, journaled{}, l.size)
 	return nil
+}
+
+// Commit stores the spool's bytes as the complete blob d, which a client of this host has got too. It
+// treats an open Partial of d as Put does. The caller has verified the bytes, so that they cost no
+// such Partial its pieces in vain. Commit returns nil if the store has the blob already.
+func (p *Spool) Commit(d digest.Digest) (err error) {
+	defer describe("commit spool as", d, &err)
+	s, size := p.s, p.written.n
+	l, err := s.startWrite(d, size, s.cfg.PieceSize(size))
+	if err != nil {
+		return err
+	}
+	defer s.ops.Done()
+	defer s.beginning.lock(d)()
+	s.completeOpenPartial(d, p, size)
+	switch err := p.Keep(d, l.pieceSize); {
+	case errors.Is(err, ErrComplete):
+		return nil
+	case err != nil:
+		return err
+	}
+	partial, err := s.openPartial(d, l, false, true)
+	if err != nil {
+		return err
+	}
+	return errors.Join(partial.complete(p, size), partial.Discard()) // after a commit, Discard only closes
 }
 
 // moveTo moves the file to where the partial e has its data, and creates the journal.

@@ -163,3 +163,55 @@ func TestDamagedSpoolIsNotRead(t *testing.T) {
 		t.Errorf("%d bytes, %v", n, err)
 	}
 }
+
+// Commit stores the blob, whatever an earlier fetch has left.
+func TestSpoolIsCommitted(t *testing.T) {
+	data := sample(1, 3*smallPieces)
+	d := digest.FromBytes(data)
+	for name, before := range map[string]func(*testing.T, *Store){
+		"a new blob":      func(*testing.T, *Store) {},
+		"an open partial": func(t *testing.T, s *Store) { writePieces(t, begin(t, s, data), data, 1) },
+		"a wrong piece":   func(t *testing.T, s *Store) { writePieces(t, begin(t, s, data), sample(2, len(data)), 1) },
+		"a closed partial": func(t *testing.T, s *Store) {
+			p := begin(t, s, data)
+			writePieces(t, p, sample(2, len(data)), 1)
+			p.Close()
+		},
+		"a complete blob": func(t *testing.T, s *Store) {
+			if err := s.Put(d, "", data); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := tempStore(t)
+			before(t, s)
+			p, _, err := fillSpool(t, s, data)
+			if err == nil {
+				err = p.Commit(d)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			mustRead(t, s, data)
+			if used := s.Usage().Bytes; used != int64(len(data)) {
+				t.Errorf("the store counts %d bytes", used)
+			}
+		})
+	}
+}
+
+func TestSpoolWithOtherBytesIsNotCommitted(t *testing.T) {
+	s := tempStore(t)
+	d := digest.FromBytes(sample(1, 3*smallPieces))
+	p, _, err := fillSpool(t, s, sample(2, 3*smallPieces))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := p.Commit(d); !errors.Is(err, ErrDigestMismatch) {
+		t.Errorf("Commit: %v", err)
+	}
+	if info, err := s.Stat(d); err == nil {
+		t.Errorf("the store has %+v", info)
+	}
+}

@@ -92,7 +92,7 @@ const (
 	Origin                          // this node reads the origin for the mesh
 	Seeds                           // seeds are asked; with Origin, they read it for this node
 	Containerd                      // containerd's own files on this host
-	Direct                          // the origin's response is passed on to the client, and not stored
+	Direct                          // the origin's response is passed on to the client, past the exchange
 	HostMirrors                     // the host's mirrors may send such a response also for a range
 
 	// Mesh has the sources that the exchange uses for any content.

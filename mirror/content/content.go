@@ -22,12 +22,13 @@ type Content struct {
 	read   Read
 	size   int64
 
-	step      step         // the present one
-	steps     []step       // the later ones
-	source    send.Content // of the present step
-	firstByte time.Time    // when it is due from source
-	begun     bool         // some source has delivered a byte
-	written   int          // how many of read.Ranges are done
+	step      step            // the present one
+	steps     []step          // the later ones
+	source    send.Content    // of the present step
+	firstByte time.Time       // when it is due from source
+	begun     bool            // some source has delivered a byte
+	written   int             // how many of read.Ranges are done
+	keeper    exchange.Keeper // takes a copy of content that comes from the origin; else nil
 
 	meshErr error // why the mesh has failed, or nil
 	err     error // what the client gets if no step is left
@@ -63,12 +64,14 @@ func (c *Content) WriteRange(ctx context.Context, w io.Writer, off, n int64) err
 		n = c.size - off
 	}
 	out := &output{to: w, pos: off, start: off, n: n, whole: off == 0 && n == c.size}
+	defer c.dropCopy()
 	if out.whole && c.read.Git != "" {
 		sum := verified.Git(c.read.Git, c.read.Size)
 		out.holdEnd(sum, sum.Check)
 	}
 	if c.step.via != viaMesh && c.needsDigest(out) {
 		out.checkDigest(c.read.Digest)
+		c.keep(out)
 	}
 	for out.left() != 0 {
 		from := out.pos
@@ -90,7 +93,11 @@ func (c *Content) WriteRange(ctx context.Context, w io.Writer, off, n int64) err
 		}
 	}
 	c.written++
-	return out.finish()
+	if err := out.finish(); err != nil {
+		return err
+	}
+	c.commitCopy()
+	return nil
 }
 
 // needsDigest reports whether the digest can be checked. Files without one have a made-up name.
@@ -111,6 +118,7 @@ func (c *Content) switchSource(ctx context.Context, out *output, delivered bool)
 	}
 	if c.needsDigest(out) && !rest.Verified {
 		out.checkDigest(c.read.Digest)
+		c.keep(out)
 		err := out.reread(ctx, failed)
 		if err != nil {
 			return err

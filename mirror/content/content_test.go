@@ -46,12 +46,13 @@ func (m *failingMesh) Close() error {
 	return nil
 }
 
-func (m *failingMesh) Size() int64                          { return int64(len(m.data)) }
-func (*failingMesh) Has(fetch.Request) bool                 { return false }
-func (*failingMesh) SizeFromRanges(fetch.Request) int64     { return -1 }
-func (*failingMesh) HasRoom([]fetch.Request) bool           { return true }
-func (*failingMesh) MayGiveWay(func(context.Context) error) {}
-func (*failingMesh) Stored() (int64, bool)                  { return 0, false }
+func (m *failingMesh) Size() int64                           { return int64(len(m.data)) }
+func (*failingMesh) Has(fetch.Request) bool                  { return false }
+func (*failingMesh) SizeFromRanges(fetch.Request) int64      { return -1 }
+func (*failingMesh) HasRoom([]fetch.Request) bool            { return true }
+func (*failingMesh) NewKeeper(fetch.Request) exchange.Keeper { return nil }
+func (*failingMesh) MayGiveWay(func(context.Context) error)  {}
+func (*failingMesh) Stored() (int64, bool)                   { return 0, false }
 
 func (m *failingMesh) WriteRange(_ context.Context, w io.Writer, off, n int64) error {
 	m.from, m.to = off, off+min(n, m.budget)

@@ -19,7 +19,7 @@ import (
 	"github.com/meshd-project/meshd/mirror/send"
 )
 
-// Direct passes responses of origins on to clients without storing them. It keeps to the node's rate
+// Direct passes responses of origins on to clients, past the exchange. It keeps to the node's rate
 // limits, and counts the bytes. It is safe for concurrent use.
 type Direct struct {
 	Limits *pace.Limits

@@ -18,7 +18,8 @@
 //	output.go    what lies between a source and the client: checks, and bytes that come twice
 //	watchdog.go  ends the wait for a source that has stalled
 //	mesh.go      the exchange as a source
-//	direct.go    any origin as a source: its response is passed on, and not stored
+//	direct.go    any origin as a source: its response is passed on
+//	keep.go      stores a whole blob that was passed on, once its digest has matched
 //	registry.go  the requests for that to a registry; mirror/files has those to other servers
 package content
 

@@ -2,6 +2,7 @@ package content
 
 import (
 	"context"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 
@@ -22,6 +23,8 @@ type Mesh interface {
 	WorthPieces(context.Context, fetch.Request) bool
 	Expects(context.Context, fetch.Request) bool
 	IsQueued(context.Context, oci.Ref) bool
+	NewKeeper(fetch.Request) exchange.Keeper
+	AwaitTurn(ctx context.Context, q fetch.Request, maxWait time.Duration) (leave func())
 }
 
 // Exchange implements Mesh. A node that has just started looks for its peers before it fetches.
@@ -47,6 +50,15 @@ func (x Exchange) Prefetch(ctx context.Context, q fetch.Request) (wait func() er
 		return func() error { return err }
 	}
 	return x.Exchange.Prefetch(ctx, q)
+}
+
+// AwaitTurn implements Mesh.
+func (x Exchange) AwaitTurn(ctx context.Context, q fetch.Request, maxWait time.Duration) (leave func()) {
+	began := time.Now()
+	if x.Has(q) || x.Settled(ctx) != nil {
+		return func() {}
+	}
+	return x.Exchange.AwaitTurn(ctx, q, maxWait-time.Since(began))
 }
 
 // Open implements Mesh.

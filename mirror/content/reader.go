@@ -114,6 +114,15 @@ func (r *Reader) IsQueued(ctx context.Context, ref oci.Ref) bool {
 	return mesh != nil && mesh.IsQueued(ctx, ref)
 }
 
+// AwaitTurn waits in the node's queue of fetches, as exchange.Exchange.AwaitTurn does.
+func (r *Reader) AwaitTurn(ctx context.Context, q fetch.Request, maxWait time.Duration) (leave func()) {
+	mesh := r.joined.Load().mesh
+	if mesh == nil || !q.From.Has(fetch.Peers) {
+		return func() {}
+	}
+	return mesh.AwaitTurn(ctx, q, maxWait)
+}
+
 // Open returns the content as soon as one of its sources can deliver it. ctx bounds only this call.
 func (r *Reader) Open(ctx context.Context, read Read) (*Content, error) {
 	node := r.joined.Load()

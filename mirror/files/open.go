@@ -140,7 +140,7 @@ func (o *openFile) get(ctx context.Context, off, n int64) (_ exchange.OriginBody
 		size = body.Size
 		o.header = body.Header
 	}
-	return exchange.OriginBody{ReadCloser: body, Size: size, Offset: body.Offset}, nil
+	return exchange.OriginBody{ReadCloser: body, Size: size, Offset: body.Offset, Private: src.isPrivate()}, nil
 }
 
 // Header implements gateway.Described. A digest may name the unpacked bytes of a file that its origin

@@ -141,12 +141,13 @@ type onePeer struct {
 	commit   string
 }
 
-func (onePeer) AnyConnected(context.Context) bool                         { return true }
-func (onePeer) HasSeeds() bool                                            { return false }
-func (onePeer) Tell(names.Name)                                           {}
-func (onePeer) TellGrants(names.Name, names.Hash, bool)                   {}
-func (onePeer) CheckPublic(context.Context, oci.Ref, digest.Digest) error { return nil }
-func (p onePeer) Manifest(context.Context, fetch.Request) ([]byte, error) { return p.manifest, nil }
+func (onePeer) AnyConnected(context.Context) bool                              { return true }
+func (onePeer) AwaitTurn(context.Context, fetch.Request, time.Duration) func() { return func() {} }
+func (onePeer) HasSeeds() bool                                                 { return false }
+func (onePeer) Tell(names.Name)                                                {}
+func (onePeer) TellGrants(names.Name, names.Hash, bool)                        {}
+func (onePeer) CheckPublic(context.Context, oci.Ref, digest.Digest) error      { return nil }
+func (p onePeer) Manifest(context.Context, fetch.Request) ([]byte, error)      { return p.manifest, nil }
 
 func (p onePeer) Ask(context.Context, names.Question) []names.Report {
 	return []names.Report{{Resolution: names.NewResolution(names.Target{Digest: digest.FromBytes(p.manifest), Commit: p.commit}, time.Now(), true)}}

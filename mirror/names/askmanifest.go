@@ -107,9 +107,7 @@ func (r *Resolver) get(ctx context.Context, q Query) (Document, error) {
 			return doc, nil
 		case known:
 			// The registry sends the manifest about as fast as it has answered the HEAD.
-			wait, cancel := context.WithTimeout(ctx, meshPatience+5*time.Since(asked))
-			defer cancel()
-			if doc, ok := r.content(wait, q, doc); ok {
+			if doc, ok := r.content(ctx, q, doc, meshPatience+5*time.Since(asked)); ok {
 				return doc, nil
 			}
 		}
@@ -150,13 +148,16 @@ func (r *Resolver) readHead(q Query, resp *http.Response) (doc Document, known b
 }
 
 // content finds the bytes of a manifest that the caller may read: on this disk or in the mesh. The
-// result is false if they are in neither.
-func (r *Resolver) content(ctx context.Context, q Query, head Document) (Document, bool) {
+// result is false if they are in neither, or if the mesh takes longer than timeout.
+func (r *Resolver) content(ctx context.Context, q Query, head Document, timeout time.Duration) (Document, bool) {
 	if oci.IsSchema1(head.MediaType) || head.Size > r.cfg.ManifestMax { // the bytes do not match the digest, or are refused
 		return Document{}, false
 	}
 	doc, ok := r.local(q.caller(), head.Digest)
 	if !ok {
+		defer r.awaitTurn(ctx, q.Ref, head.Digest)()
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
 		c := q.caller()
 		if c.Auth != anonymous && !r.WantsLogin(q.Ref) && r.askPublic(ctx, ManifestName(q.Ref, head.Digest)) {
 			c = c.Anonymous()

@@ -3,6 +3,7 @@ package names
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 
@@ -92,6 +93,15 @@ func (r *Resolver) fromMesh(ctx context.Context, want fetch.Request, mediaType s
 	return newDocument(want.Digest, mediaType, data), true
 }
 
+// maxQueueTime is how long a manifest waits for its turn. Together with maxMeshPatience, it is less
+// than the 30 s for which containerd waits for a response.
+const maxQueueTime = 10 * time.Second
+
+// awaitTurn waits until the node has room to fetch a manifest. The mesh's time begins afterwards.
+func (r *Resolver) awaitTurn(ctx context.Context, ref oci.Ref, d digest.Digest) (leave func()) {
+	return r.mesh().Content.AwaitTurn(ctx, fetch.Request{Kind: fetch.Manifest, Ref: ref, Digest: d}, maxQueueTime)
+}
+
 // fromAnywhere returns the request to the mesh for content that the registry has allowed.
 func fromAnywhere(ref oci.Ref, d digest.Digest, size int64) fetch.Request {
 	return fetch.Request{Ref: ref, Digest: d, Size: size, From: fetch.Mesh | fetch.Containerd | fetch.Direct}
@@ -119,6 +129,7 @@ func (r *Resolver) copyOf(ctx context.Context, n Name, private bool) (Document, 
 	if ok || !private && !r.mesh().Content.AnyConnected(ctx) {
 		return doc, ok
 	}
+	defer r.awaitTurn(ctx, n.Ref, n.Digest)()
 	doc, ok = r.fromMesh(ctx, fromPeers(n.Ref, n.Digest, -1, private), "")
 	ok = ok && (n.Model || doc.Size <= r.cfg.ManifestMax)
 	if ok && !private {

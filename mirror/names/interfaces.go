@@ -57,6 +57,9 @@ type Content interface {
 	AnyConnected(ctx context.Context) bool
 	// HasSeeds reports whether the mesh has a seed that could read blobs for this node.
 	HasSeeds() bool
+	// AwaitTurn waits for at most maxWait until the node has room to fetch one more manifest. The
+	// caller calls leave when it has the manifest, or has given up.
+	AwaitTurn(ctx context.Context, w fetch.Request, maxWait time.Duration) (leave func())
 	// Manifest returns a manifest from this disk or a peer. If no node has it, one node reads it
 	// from the registry for all. The resolver verifies the digest.
 	Manifest(ctx context.Context, w fetch.Request) ([]byte, error)
@@ -92,18 +95,19 @@ type Witnesses interface {
 // alone stands in for the parts of a Mesh that a node does not have.
 type alone struct{}
 
-func (alone) Get(oci.Ref, digest.Digest, bool) (string, []byte, bool)   { return "", nil, false }
-func (alone) Put(oci.Ref, digest.Digest, string, []byte, bool) error    { return nil }
-func (alone) Use(oci.Ref, digest.Digest)                                {}
-func (alone) AnyConnected(context.Context) bool                         { return false }
-func (alone) HasSeeds() bool                                            { return false }
-func (alone) Manifest(context.Context, fetch.Request) ([]byte, error)   { return nil, ErrNotShared }
-func (alone) CheckPublic(context.Context, oci.Ref, digest.Digest) error { return nil }
-func (alone) Name(oci.Ref, digest.Digest) digest.Digest                 { return "" }
-func (alone) IsHere(fetch.Copy) bool                                    { return false }
-func (alone) Count(context.Context, []fetch.Copy) int                   { return 0 }
-func (alone) Ask(context.Context, Question) []Report                    { return nil }
-func (alone) Tell(Name)                                                 {}
-func (alone) TellGrants(Name, Hash, bool)                               {}
-func (alone) List() []Pin                                               { return nil }
-func (alone) Save([]Pin) error                                          { return nil }
+func (alone) Get(oci.Ref, digest.Digest, bool) (string, []byte, bool)        { return "", nil, false }
+func (alone) Put(oci.Ref, digest.Digest, string, []byte, bool) error         { return nil }
+func (alone) Use(oci.Ref, digest.Digest)                                     {}
+func (alone) AnyConnected(context.Context) bool                              { return false }
+func (alone) AwaitTurn(context.Context, fetch.Request, time.Duration) func() { return func() {} }
+func (alone) HasSeeds() bool                                                 { return false }
+func (alone) Manifest(context.Context, fetch.Request) ([]byte, error)        { return nil, ErrNotShared }
+func (alone) CheckPublic(context.Context, oci.Ref, digest.Digest) error      { return nil }
+func (alone) Name(oci.Ref, digest.Digest) digest.Digest                      { return "" }
+func (alone) IsHere(fetch.Copy) bool                                         { return false }
+func (alone) Count(context.Context, []fetch.Copy) int                        { return 0 }
+func (alone) Ask(context.Context, Question) []Report                         { return nil }
+func (alone) Tell(Name)                                                      {}
+func (alone) TellGrants(Name, Hash, bool)                                    {}
+func (alone) List() []Pin                                                    { return nil }
+func (alone) Save([]Pin) error                                               { return nil }

@@ -187,7 +187,7 @@ func (r *Resolver) shared(ctx context.Context, q Query) (Document, bool) {
 	if !ok || m.Missing {
 		return Document{}, false
 	}
-	doc, ok := r.content(ctx, q, Document{Digest: m.Digest, Size: -1})
+	doc, ok := r.content(ctx, q, Document{Digest: m.Digest, Size: -1}, maxMeshPatience)
 	if !ok || !q.accepts(doc) {
 		return Document{}, false
 	}

@@ -9,7 +9,7 @@ import (
 // Recheck is how often a Timer asks again whether there is still a reason.
 const Recheck = time.Second
 
-// Timer is such a timeout. It is safe for concurrent use.
+// Timer is such a timeout. It is safe for concurrent use. A nil Timer never expires.
 type Timer struct {
 	mu    sync.Mutex // guards timer and due
 	timer *time.Timer
@@ -37,15 +37,29 @@ func After(d time.Duration, keepWaiting func() bool, expire func()) *Timer {
 }
 
 // Stop stops the timer until Reset.
-func (t *Timer) Stop() {
+func (t *Timer) Stop() { t.Pause() }
+
+// Pause stops the timer until resume is called. The timer then runs for the time that it had left.
+func (t *Timer) Pause() (resume func()) {
+	if t == nil {
+		return func() {}
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.due.IsZero() {
+		return func() {}
+	}
+	left := time.Until(t.due)
 	t.due = time.Time{}
 	t.timer.Stop()
+	return func() { t.Reset(left) }
 }
 
 // Reset starts the timer again.
 func (t *Timer) Reset(d time.Duration) {
+	if t == nil {
+		return
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.due = time.Now().Add(d)

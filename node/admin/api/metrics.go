@@ -108,6 +108,7 @@ func (m scrape) bytes(s Status) {
 	}
 	m.gauge("meshd_not_kept", "1 while blobs cannot be stored on disk and are only streamed to clients.", notKept)
 	m.counter("meshd_streamed_bytes_total", "Bytes of blobs that were streamed to local clients without being stored.", s.StreamedBytes)
+	m.gauge("meshd_queued_blobs", "Blobs for which clients wait, and whose fetch begins when others have ended.", s.Queued)
 	m.gauge("meshd_quarantined_peers", "Peers from which the node fetches nothing for a while, because they failed.", len(s.Quarantined))
 	m.bySource("meshd_bytes_in_total", "Bytes received or read, by source.", s.BytesIn)
 	m.bySource("meshd_bytes_out_total", "Bytes sent to peers, by their zone.", s.BytesOut)
