@@ -15,6 +15,7 @@ const (
 	largeBytes = 64 << 20 // blobs from this size on are large
 
 	// stallTime is how long all blobs of a registry in a lane may stand still and keep their places.
+	// Their successors then get only watchInterval each, until something moves again.
 	stallTime     = 2 * time.Second
 	watchInterval = stallTime / 4
 )
@@ -72,7 +73,7 @@ type registry struct {
 	taken   map[string]int // places, by repository
 
 	received int64     // by the running blobs, at the last call of dropStalled
-	movedAt  time.Time // when a blob last began, or received was seen to change
+	movedAt  time.Time // when a fetch last ended, or received was seen to change
 }
 
 // blob is a blob that clients have asked for.
@@ -99,7 +100,7 @@ const (
 func (l *lane) add(b *blob, name string) {
 	r := l.registries[name]
 	if r == nil {
-		r = &registry{lane: l, name: name, taken: make(map[string]int)}
+		r = &registry{lane: l, name: name, taken: make(map[string]int), movedAt: time.Now()}
 		l.registries[name] = r
 	}
 	b.registry = r
@@ -152,7 +153,11 @@ func (l *lane) dropStalled() {
 			r.received = received
 			r.movedAt = time.Now()
 		}
-		for len(r.running) > 0 && time.Since(r.movedAt) >= stallTime {
+		if time.Since(r.movedAt) < stallTime {
+			continue
+		}
+		r.received = 0
+		for len(r.running) > 0 {
 			r.running[0].end()
 		}
 	}
@@ -169,7 +174,6 @@ func (b *blob) start() {
 	r.running = append(r.running, b)
 	r.taken[b.repository]++
 	r.lane.taken++
-	r.movedAt = time.Now()
 }
 
 func (b *blob) stopWaiting() {

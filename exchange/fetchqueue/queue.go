@@ -115,6 +115,7 @@ func (q *Queue) Ended(name digest.Digest) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if b := q.blobs[name]; b != nil {
+		b.registry.movedAt = time.Now()
 		q.remove(b)
 	}
 }

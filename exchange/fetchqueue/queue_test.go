@@ -129,7 +129,7 @@ func TestPlacesOfBlobsThatStandStillAreTaken(t *testing.T) {
 	for name, row := range map[string]struct {
 		oneFlows bool
 		begun    int
-	}{"all hang": {begun: 64}, "they take turns": {oneFlows: true, begun: 32}} {
+	}{"all hang": {begun: 96}, "they take turns": {oneFlows: true, begun: 32}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := New()
