@@ -58,7 +58,7 @@ func (b *bypassWatch) manifestServed(r *http.Request, ref oci.Ref, doc names.Doc
 	if !strings.HasPrefix(r.UserAgent(), "containerd/") {
 		return
 	}
-	parts, ok := imagePartsOf(doc.Data)
+	parts, ok := imagePartsOf(doc)
 	if !ok || len(parts.layers) == 0 {
 		return
 	}

@@ -56,7 +56,7 @@
 //	failover.go     sends containerd on to its next source if a blob does not begin
 //	positions.go    where layers are in their images, so that the lowest is fetched first
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the
-//	                rules for that; layers.go finds them in a manifest, and lookahead.go says how
+//	                rules for that; layers.go takes them from a manifest, and lookahead.go says how
 //	                many bytes the link has room for
 //	bypass.go       notices that a snapshotter bypasses this node, for meshd doctor
 //	list.go         tags and referrers

@@ -8,7 +8,6 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
@@ -54,13 +53,12 @@ func (d *drain) served(rq request) {
 
 // expect records that a client gets a manifest, and will request its parts.
 func (d *drain) expect(doc names.Document) {
-	parts := oci.Parts(doc.Data)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.expected == nil || time.Since(d.pulled) > requestGap || len(d.expected) > maxExpected {
 		d.expected = make(map[digest.Digest]struct{})
 	}
-	for _, p := range parts {
+	for _, p := range doc.Summary.Parts {
 		d.expected[p.Digest] = struct{}{}
 	}
 }

@@ -54,13 +54,10 @@ func acceptOf(h http.Header) string {
 func describe(doc names.Document, o *outcome.Outcome) {
 	o.RecordedAt = doc.Since
 	o.Vouched = doc.Vouched
-	parts := []string{doc.Digest.String()}
-	for _, p := range oci.Parts(doc.Data) {
+	parts := make([]string, 0, 1+len(doc.Summary.Parts))
+	parts = append(parts, doc.Digest.String())
+	for _, p := range doc.Summary.Parts {
 		parts = append(parts, p.Digest.String())
 	}
-	subject := ""
-	if m, _ := oci.ParseManifest(doc.Data); m.Subject != nil {
-		subject = m.Subject.Digest.String()
-	}
-	o.Manifest(parts, subject)
+	o.Manifest(parts, doc.Summary.Subject.String())
 }

@@ -54,10 +54,9 @@ func (m *Mirror) notePositions(ref oci.Ref, doc names.Document) {
 // add notes the layers of an image, and returns those that have no position. The files of models and
 // other artifacts have no order, and are left out.
 func (p positions) add(ref oci.Ref, doc names.Document) (unplaced []digest.Digest) {
-	parts, _ := imagePartsOf(doc.Data)
 	image := crc32.ChecksumIEEE([]byte(doc.Digest))
 	var below uint32
-	for i, l := range parts.layers {
+	for i, l := range doc.Summary.Layers {
 		p.known.Add(blobIn{ref, l.Digest}, fetch.Position{Image: image, Number: uint16(i + 1)})
 		if p.noteBase(l.Digest, below).differs() {
 			unplaced = append(unplaced, l.Digest)

@@ -25,7 +25,7 @@ const (
 	maxPrefetches = 6
 	// prefetchIdle is how long a client may request nothing of an image before it counts as gone.
 	prefetchIdle = 10 * time.Second
-	// maxImagePulls is how many manifests are remembered, each with up to maxLayers layers.
+	// maxImagePulls is how many manifests are remembered, each with up to oci.MaxLayers layers.
 	maxImagePulls = 128
 )
 
@@ -108,7 +108,7 @@ func (p *prefetcher) remember(r *http.Request, c caller, doc names.Document) {
 	if p.mesh.Load() == nil {
 		return
 	}
-	parts, ok := imagePartsOf(doc.Data)
+	parts, ok := imagePartsOf(doc)
 	if !ok || len(parts.layers) < prefetchFrom {
 		return
 	}

@@ -245,9 +245,9 @@ func TestPrefetchFetchesTheLayersAbove(t *testing.T) {
 	})
 	runPrefetchTest(t, "of Docker's images", func(w *prefetchWorld) {
 		w.push("v1", upTo(1, 3), func(m *v1.Manifest) {
-			m.Config.MediaType = typeDockerConfig
+			m.Config.MediaType = "application/vnd.docker.container.image.v1+json"
 			for i := range m.Layers {
-				m.Layers[i].MediaType = typeDockerLayer + ".gzip"
+				m.Layers[i].MediaType = "application/vnd.docker.image.rootfs.diff.tar.gzip"
 			}
 		})
 		w.begin("v1")
@@ -481,12 +481,12 @@ func TestPrefetchTellsImagesWithSharedLayersApart(t *testing.T) {
 
 func TestRememberedManifestsAreBounded(t *testing.T) {
 	runPrefetchTest(t, "in number, size and time", func(w *prefetchWorld) {
-		w.push("v1", upTo(0, maxLayers), nil)
+		w.push("v1", upTo(0, oci.MaxLayers), nil)
 		for i := range maxImagePulls + 1 {
 			w.get("manifests/v1", "User-Agent", itoa(i))
 		}
 		w.prefetcher.mu.Lock()
-		if pulls := w.prefetcher.pulls; len(pulls) != maxImagePulls || len(pulls[0].layers) != maxLayers {
+		if pulls := w.prefetcher.pulls; len(pulls) != maxImagePulls || len(pulls[0].layers) != oci.MaxLayers {
 			w.t.Errorf("%d manifests with %d layers", len(pulls), len(pulls[0].layers))
 		}
 		w.prefetcher.mu.Unlock()

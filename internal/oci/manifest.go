@@ -64,8 +64,12 @@ type Part struct {
 // Parts returns the blobs and manifests whose presence the registry checked when it accepted a
 // manifest or index. It leaves out what registries do not check: the subject, and layers that are
 // kept elsewhere. Data that is no manifest has no parts.
-func Parts(data []byte) (parts []Part) {
+func Parts(data []byte) []Part {
 	m, _ := ParseManifest(data)
+	return m.parts()
+}
+
+func (m Manifest) parts() (parts []Part) {
 	blobs := m.AllBlobs()
 	for i, desc := range append(blobs, m.Manifests...) {
 		if p, ok := PartOf(desc); ok && len(parts) < MaxParts {

@@ -43,17 +43,31 @@ func IsManifest(t string) bool {
 // its structure. If it does not, or data is nil, the result is contentType. One registry may label a
 // manifest wrongly that other registries have too.
 func MediaTypeOf(contentType string, data []byte) string {
-	switch m, _ := ParseManifest(data); {
+	return Summarize(data).MediaType(contentType)
+}
+
+// MediaType is MediaTypeOf for a manifest that is parsed already.
+func (s Summary) MediaType(contentType string) string {
+	switch {
+	case s.mediaType != "":
+		return s.mediaType
+	case contentType != "" && len(contentType) <= maxMediaType && !strings.HasPrefix(contentType, "text/plain"):
+		return contentType
+	}
+	return TypeUnknown
+}
+
+// ownMediaType returns the media type that the manifest's field or structure tells, or "".
+func (m Manifest) ownMediaType() string {
+	switch {
 	case m.MediaType != "" && len(m.MediaType) <= maxMediaType && printable(m.MediaType):
 		return m.MediaType
 	case m.Manifests != nil:
 		return v1.MediaTypeImageIndex
 	case m.Config != nil:
 		return v1.MediaTypeImageManifest
-	case contentType != "" && len(contentType) <= maxMediaType && !strings.HasPrefix(contentType, "text/plain"):
-		return contentType
 	}
-	return TypeUnknown
+	return ""
 }
 
 // printable reports whether s has only characters that a header may contain.

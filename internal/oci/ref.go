@@ -1,6 +1,6 @@
 // Package oci has what all parts of meshd need to know of the OCI specifications: references (ref.go),
-// manifests (manifest.go), media types (mediatype.go) and the errors of registries (errors.go). It does no
-// I/O.
+// manifests (manifest.go, summary.go), media types (mediatype.go) and the errors of registries
+// (errors.go). It does no I/O.
 package oci
 
 import (

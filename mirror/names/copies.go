@@ -3,6 +3,7 @@ package names
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/opencontainers/go-digest"
 
@@ -14,6 +15,12 @@ import (
 const (
 	maxPrivateSize = 128 << 10 // bytes of one manifest
 	maxPrivates    = 128
+)
+
+const (
+	// maxSummaryBytes is the memory for parsed manifests. It is enough for 2,000 images of ten layers.
+	maxSummaryBytes = 4 << 20
+	summaryOverhead = 256 // bytes for the key and the tables of each entry
 )
 
 // local returns a verified copy of a manifest that is kept here. It does not check access.
@@ -30,7 +37,7 @@ func (r *Resolver) local(c Caller, d digest.Digest) (Document, bool) {
 	if !ok {
 		return Document{}, false
 	}
-	return verified(d, mediaType, data)
+	return r.verified(d, mediaType, data)
 }
 
 // privateCopy returns a private manifest that the registry has confirmed in its repository. It
@@ -38,7 +45,7 @@ func (r *Resolver) local(c Caller, d digest.Digest) (Document, bool) {
 func (r *Resolver) privateCopy(n Name) (Document, bool) {
 	if r.isHeld(n) {
 		if mediaType, data, ok := r.mesh().Disk.Get(n.Ref, n.Digest, true); ok {
-			return verified(n.Digest, mediaType, data)
+			return r.verified(n.Digest, mediaType, data)
 		}
 	}
 	doc, ok := r.private.Get(n)
@@ -49,12 +56,20 @@ func (r *Resolver) privateCopy(n Name) (Document, bool) {
 	return doc, ok
 }
 
-func verified(d digest.Digest, mediaType string, data []byte) (Document, bool) {
+// verified returns a manifest from the disk, unless it is damaged. It parses the manifest only if the
+// summary is not cached.
+func (r *Resolver) verified(d digest.Digest, mediaType string, data []byte) (Document, bool) {
 	if !oci.Matches(d, data) {
 		log.Warnw("manifest on disk is damaged, asking the registry", "blob", d)
 		return Document{}, false
 	}
-	return newDocument(d, mediaType, data), true
+	summary, ok := r.summaries.Get(d)
+	if !ok {
+		summary = oci.Summarize(data)
+		// The clone lets go of the request, of which d may be a part.
+		r.summaries.Add(digest.Digest(strings.Clone(d.String())), summary, summaryOverhead+summary.Bytes())
+	}
+	return documentWith(summary, d, mediaType, data), true
 }
 
 // keep stores a copy of a manifest that the caller may read. An anonymous caller makes it public.
@@ -150,7 +165,7 @@ func (r *Resolver) manifestsHere(top Name) (here []Name) {
 			if !ok {
 				doc, _ = r.privateCopy(n)
 			}
-			for _, p := range oci.Parts(doc.Data) {
+			for _, p := range doc.Summary.Parts {
 				if p.Manifest {
 					below = append(below, partName(n.Ref, p))
 				}

@@ -16,9 +16,10 @@ import (
 type Document struct {
 	Digest    digest.Digest
 	MediaType string
-	Size      int64    // bytes
-	Data      []byte   // nil after a HEAD; callers share it and do not change it
-	Warnings  []string // for the client, as Warning headers
+	Size      int64       // bytes
+	Data      []byte      // nil after a HEAD; callers share it and do not change it
+	Summary   oci.Summary // of Data
+	Warnings  []string    // for the client, as Warning headers
 	Basis
 
 	// askedAt is when the registry let the caller read the manifest, if that was before the current
@@ -37,7 +38,12 @@ type Basis struct {
 }
 
 func newDocument(d digest.Digest, mediaType string, data []byte) Document {
-	return Document{Digest: d, MediaType: oci.MediaTypeOf(mediaType, data), Size: int64(len(data)), Data: data}
+	return documentWith(oci.Summarize(data), d, mediaType, data)
+}
+
+// documentWith is newDocument for a caller that has the summary of data.
+func documentWith(s oci.Summary, d digest.Digest, mediaType string, data []byte) Document {
+	return Document{Digest: d, MediaType: s.MediaType(mediaType), Size: int64(len(data)), Data: data, Summary: s}
 }
 
 // readDocument reads a manifest and closes the body. The manifest has to match the digest want. If
@@ -52,7 +58,8 @@ func readDocument(resp *http.Response, want digest.Digest, limit int64) (Documen
 	if err := oci.CheckEntries(data); err != nil {
 		return Document{}, err
 	}
-	doc := Document{MediaType: oci.MediaTypeOf(resp.Header.Get("Content-Type"), data), Size: int64(len(data)), Data: data, Warnings: WarningsOf(resp.Header)}
+	doc := newDocument("", resp.Header.Get("Content-Type"), data)
+	doc.Warnings = WarningsOf(resp.Header)
 	claimed, err := oci.ParseDigest(resp.Header.Get("Docker-Content-Digest"))
 	hasClaim := err == nil
 	switch {
@@ -96,7 +103,7 @@ func headDocument(resp *http.Response, want digest.Digest) (doc Document, ok boo
 	case want != "":
 		claimed = want
 	}
-	return Document{Digest: claimed, MediaType: oci.MediaTypeOf(resp.Header.Get("Content-Type"), nil), Size: resp.ContentLength, Warnings: WarningsOf(resp.Header)}, true, nil
+	return Document{Digest: claimed, MediaType: oci.Summary{}.MediaType(resp.Header.Get("Content-Type")), Size: resp.ContentLength, Warnings: WarningsOf(resp.Header)}, true, nil
 }
 
 // readAll reads a whole body. One of more than limit bytes is an error.

@@ -24,7 +24,7 @@ type Registries interface {
 	Tunnelled(registry string) bool
 	BlockedFor(registry string) time.Duration
 	NeedsProxy(ctx context.Context, registry string) bool
-	NotePull(ref oci.Ref, d digest.Digest, manifest []byte) (report bool)
+	NotePull(ref oci.Ref, d digest.Digest, parts []oci.Part) (report bool)
 	ReportPull(ctx context.Context, r origin.Request, d digest.Digest) error
 	Listed(registry string) bool
 	HostRuntime(registry string) Runtime

@@ -244,7 +244,7 @@ func (l *ledger) allow(auth string, n Name, add entry) Grant {
 // registry has refused by name. The manifests of an index get no permission. Their entries only say
 // which index names them.
 func (l *ledger) cover(auth string, ref oci.Ref, doc Document, p permission) {
-	for _, part := range oci.Parts(doc.Data) {
+	for _, part := range doc.Summary.Parts {
 		n := partName(ref, part)
 		add := entry{size: part.Size, via: doc.Digest}
 		if n.Kind == Blob && !l.isUnknownTo(auth, n) {

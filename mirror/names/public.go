@@ -160,7 +160,7 @@ func (r *Resolver) checkPublic(ctx context.Context, n Name, depth int) error {
 		return nil
 	}
 	r.keep(Caller{Ref: n.Ref}, doc)
-	for _, p := range oci.Parts(doc.Data) {
+	for _, p := range doc.Summary.Parts {
 		var err error
 		switch part := partName(n.Ref, p); {
 		case !p.Manifest:

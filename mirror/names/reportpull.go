@@ -13,7 +13,7 @@ func (r *Resolver) reportPull(q Query, doc Document) {
 	if q.Head || r.lastFailure(q.caller()) != nil {
 		return
 	}
-	if !r.registries.NotePull(q.Ref, doc.Digest, doc.Data) {
+	if !r.registries.NotePull(q.Ref, doc.Digest, doc.Summary.Parts) {
 		return
 	}
 	request := origin.Request{

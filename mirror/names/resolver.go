@@ -9,6 +9,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	logging "github.com/ipfs/go-log/v2"
+	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
@@ -91,7 +92,8 @@ type Resolver struct {
 	onlyLacksRight *lru.Cache[Hash, time.Time]  // when a password passed its test after a repository had refused it
 	heardLists     *lru.Cache[Name, Resolution] // the newest known version of lists that this node has not read
 	stocks         *lru.Cache[salted.Hash, stock]
-	attested       atomic.Bool // see NeedsAttestations
+	summaries      *lrucache.Sized[digest.Digest, oci.Summary] // of manifests that matched their digests
+	attested       atomic.Bool                                 // see NeedsAttestations
 	uncovered      uncovered
 	pinChanges     sync.Mutex // held from reading the list of pins until the records follow it
 }
@@ -123,6 +125,7 @@ func newResolver(cfg Config, from Registries, saved *grants.Store) *Resolver {
 		checkedIndexes: lrucache.New[Hash, time.Time](cfg.MaxTags),
 		rechecks:       lrucache.New[Name, struct{}](cfg.MaxTags),
 		stocks:         lrucache.New[salted.Hash, stock](maxOutages),
+		summaries:      lrucache.NewSized[digest.Digest, oci.Summary](maxSummaryBytes),
 		onlyLacksRight: lrucache.New[Hash, time.Time](maxDenials),
 		heardLists:     lrucache.New[Name, Resolution](cfg.MaxTags),
 	}

@@ -78,7 +78,7 @@ func (r *Resolver) vouched(ctx context.Context, q Query, version Hash, cause err
 		return Document{}, false
 	}
 	r.vouchedReports.Add(content, vr)
-	for _, p := range oci.Parts(doc.Data) {
+	for _, p := range doc.Summary.Parts {
 		vr.Digest = p.Digest
 		vr.size = p.Size
 		r.vouchedReports.Add(partName(q.Ref, p), vr)

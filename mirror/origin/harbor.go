@@ -89,14 +89,15 @@ func (t recognizingTransport) RoundTrip(r *http.Request) (*http.Response, error)
 	return resp, err
 }
 
-// NotePull is called when a client has got a manifest. It reports whether ReportPull should follow.
-// The entries of an index need no report of their own, because Harbor keeps them with the index.
-func (c *Client) NotePull(ref oci.Ref, d digest.Digest, manifest []byte) (report bool) {
+// NotePull is called when a client has got the manifest d with these parts. It reports whether
+// ReportPull should follow. The entries of an index need no report of their own, because Harbor keeps
+// them with the index.
+func (c *Client) NotePull(ref oci.Ref, d digest.Digest, parts []oci.Part) (report bool) {
 	registry := oci.Canonical(ref.Registry)
 	if harbor, known := c.pulls.isHarbor.Get(registry); known && !harbor {
 		return false
 	}
-	for _, part := range oci.Parts(manifest) {
+	for _, part := range parts {
 		if part.Manifest {
 			c.pulls.counted.Add(pullToday(registry, ref.Repository, part.Digest), struct{}{})
 		}
