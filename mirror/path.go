@@ -92,43 +92,49 @@ func CanServe(r *http.Request) bool {
 	return err == nil && !q.Has("ns")
 }
 
-// endpoints are the paths below /v2/. The last elements count, so that a repository may be called
-// "manifests" or "blobs".
-var endpoints = []struct {
-	path     *regexp.Regexp // the name, and what is asked for
-	endpoint endpoint
-}{
-	{regexp.MustCompile(`^(.+)/blobs/uploads(?:/([^/]*))?$`), endpointUpload},
-	{regexp.MustCompile(`^(.+)/manifests/([^/]*)$`), endpointManifest},
-	{regexp.MustCompile(`^(.+)/blobs/([^/]*)$`), endpointBlob},
-	{regexp.MustCompile(`^(.+)/tags/(list)$`), endpointTags},
-	{regexp.MustCompile(`^(.+)/referrers/([^/]*)$`), endpointReferrers},
+// splitEndpoint splits what follows /v2/ into a name, an endpoint, and what is asked for. The last
+// elements count, so that a repository may be called "manifests" or "blobs".
+func splitEndpoint(path string) (name string, e endpoint, ref string, ok bool) {
+	rest, ref, _ := strings.CutLast(path, "/")
+	if name, ok := strings.CutSuffix(rest, "/blobs/uploads"); ok {
+		return name, endpointUpload, ref, true
+	}
+	name, kind, _ := strings.CutLast(rest, "/")
+	switch {
+	case kind == "blobs" && ref == "uploads":
+		return name, endpointUpload, "", true
+	case kind == "blobs":
+		return name, endpointBlob, ref, true
+	case kind == "manifests":
+		return name, endpointManifest, ref, true
+	case kind == "referrers":
+		return name, endpointReferrers, ref, true
+	}
+	return name, endpointTags, ref, kind == "tags" && ref == "list"
 }
 
 // parseEndpoint parses what follows /v2/.
 func parseEndpoint(path string) (rt route, err error) {
-	for _, e := range endpoints {
-		m := e.path.FindStringSubmatch(path)
-		if m == nil {
-			continue
-		}
-		rt.endpoint, rt.name = e.endpoint, m[1]
-		switch ref := m[2]; {
-		case e.endpoint == endpointTags:
-		case e.endpoint == endpointUpload && !uploadName.MatchString(ref):
-			return route{}, errUpload
-		case e.endpoint == endpointUpload:
-			rt.upload = ref
-		case e.endpoint == endpointManifest && !strings.Contains(ref, ":"):
-			if rt.tag = ref; !oci.ValidTag(ref) {
-				return route{}, oci.ErrTag
-			}
-		default:
-			if rt.digest, err = oci.ParseDigest(ref); err != nil {
-				return route{}, err
-			}
-		}
-		return rt, nil
+	name, e, ref, ok := splitEndpoint(path)
+	if !ok || name == "" {
+		return route{}, errRoute
 	}
-	return route{}, errRoute
+	rt = route{endpoint: e, name: name}
+	switch {
+	case e == endpointTags:
+	case e == endpointUpload && !uploadName.MatchString(ref):
+		return route{}, errUpload
+	case e == endpointUpload:
+		rt.upload = ref
+	case e == endpointManifest && !strings.Contains(ref, ":"):
+		if !oci.ValidTag(ref) {
+			return route{}, oci.ErrTag
+		}
+		rt.tag = ref
+	default:
+		if rt.digest, err = oci.ParseDigest(ref); err != nil {
+			return route{}, err
+		}
+	}
+	return rt, nil
 }

@@ -86,24 +86,22 @@ var tagName = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9._-]{0,127}$`)
 // ValidTag reports whether a tag is within the grammar.
 func ValidTag(tag string) bool { return tagName.MatchString(tag) }
 
-// ParseDigest accepts the digests that the store supports: sha256 and sha512 in lower case.
+// ParseDigest accepts the digests that the store supports: sha256 and sha512 in lower case. It avoids
+// Digest.Validate, whose regular expression takes as long as parsing the JSON around a digest.
 func ParseDigest(s string) (digest.Digest, error) {
-	if len(s) > len("sha512:")+128 {
+	algorithm, hex, _ := strings.Cut(s, ":")
+	isSupported := algorithm == "sha256" && len(hex) == 64 || algorithm == "sha512" && len(hex) == 128
+	if !isSupported || !isHex(hex) {
 		return "", ErrDigest
 	}
-	d := digest.Digest(s)
-	if d.Validate() != nil {
-		return "", ErrDigest
-	}
-	if a := d.Algorithm(); a != digest.SHA256 && a != digest.SHA512 {
-		return "", ErrDigest
-	}
-	return d, nil
+	return digest.Digest(s), nil
 }
+
+func isHex(s string) bool { return strings.Trim(s, "0123456789abcdef") == "" }
 
 // IsCommit reports whether the revision of a model is the name of a commit.
 func IsCommit(revision string) bool {
-	return len(revision) == 40 && strings.Trim(revision, "0123456789abcdef") == ""
+	return len(revision) == 40 && isHex(revision)
 }
 
 // Image names an image by tag, digest or both. With both, the digest counts. The Tag of a model is
