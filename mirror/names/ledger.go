@@ -3,6 +3,7 @@ package names
 import (
 	"cmp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -86,7 +87,20 @@ type ledger struct {
 	// refusals has a second copy of the refusals to anonymous clients, which is saved for the next
 	// run.
 	refusals *lru.Cache[RefusalKey, time.Time]
+
+	evictions atomic.Uint64              // from entries
+	covered   *lru.Cache[Hash, coverage] // by the key of a manifest
 }
+
+// coverage describes the last call of cover for a manifest. Another call with the same coverage has
+// nothing to add: it brings no newer permission, and no entry of the last call has been evicted.
+type coverage struct {
+	permission
+	evictions uint64 // of the ledger, before the call
+}
+
+// maxCovered is for how many manifests the ledger keeps a coverage, about 250 bytes each.
+const maxCovered = 1024
 
 // RefusalKey identifies a refusal to anonymous clients.
 type RefusalKey struct {
@@ -96,7 +110,7 @@ type RefusalKey struct {
 
 func newLedger(cfg *Config, logins *grants.Store) *ledger {
 	return &ledger{
-		cfg: cfg, hasher: salted.New(), logins: logins,
+		cfg: cfg, hasher: salted.New(), logins: logins, covered: lrucache.New[Hash, coverage](maxCovered),
 		entries: lrucache.New[Hash, entry](cfg.MaxGrants), refusals: lrucache.New[RefusalKey, time.Time](cfg.MaxTags),
 	}
 }
@@ -181,7 +195,8 @@ func (l *ledger) save(auth string, n Name, e grants.Entry) {
 // isUnknownTo reports whether the registry's last response to a caller about a name was a
 // refusal of that very name.
 func (l *ledger) isUnknownTo(auth string, n Name) bool {
-	return l.refusalOf(auth, n).After(l.raw(auth, n).at)
+	e := l.raw(auth, n)
+	return e.refused.After(e.at)
 }
 
 // own returns the grant of exactly these credentials. ok reports whether it may serve in an outage.
@@ -244,6 +259,14 @@ func (l *ledger) allow(auth string, n Name, add entry) Grant {
 // registry has refused by name. The manifests of an index get no permission. Their entries only say
 // which index names them.
 func (l *ledger) cover(auth string, ref oci.Ref, doc Document, p permission) {
+	if len(doc.Summary.Parts) == 0 { // after a HEAD, the bytes may still come
+		return
+	}
+	key := l.key(auth, ManifestName(ref, doc.Digest))
+	now := coverage{p, l.evictions.Load()}
+	if last, ok := l.covered.Get(key); ok && last == now {
+		return
+	}
 	for _, part := range doc.Summary.Parts {
 		n := partName(ref, part)
 		add := entry{size: part.Size, via: doc.Digest}
@@ -252,6 +275,7 @@ func (l *ledger) cover(auth string, ref oci.Ref, doc Document, p permission) {
 		}
 		l.allow(auth, n, add)
 	}
+	l.covered.Add(key, now)
 }
 
 // indexOf returns the index in which a caller has found a manifest. For any other name, it returns n.
@@ -331,7 +355,9 @@ func (l *ledger) change(key Hash, edit func(*entry)) entry {
 		e.size = -1
 	}
 	edit(&e)
-	l.entries.Add(key, e)
+	if evicted := l.entries.Add(key, e); evicted {
+		l.evictions.Add(1)
+	}
 	return e
 }
 

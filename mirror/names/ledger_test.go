@@ -14,6 +14,35 @@ import (
 
 var app = oci.Ref{Registry: "h.example", Repository: "team/app"}
 
+// cover may skip a manifest that it has covered before, but only if that changes nothing.
+func TestCoverAgain(t *testing.T) {
+	layer := BlobName(app, digest.FromString("layer"))
+	doc := Document{Digest: digest.FromString("manifest"), Summary: oci.Summary{Parts: []oci.Part{{Digest: layer.Digest}}}}
+	other := oci.Ref{Registry: app.Registry, Repository: "team/other"}
+	var c clock
+	older, p := askedAt(c.now()), askedAt(c.now())
+	for name, before := range map[string]func(*ledger){
+		"same permission":  func(l *ledger) { l.cover("login", app, doc, p) },
+		"older permission": func(l *ledger) { l.cover("login", app, doc, older) },
+		"other caller":     func(l *ledger) { l.cover(anonymous, app, doc, p) },
+		"other repository": func(l *ledger) { l.cover("login", other, doc, p) },
+		"only a HEAD":      func(l *ledger) { l.cover("login", app, Document{Digest: doc.Digest}, p) },
+		"evicted layer": func(l *ledger) {
+			l.cover("login", app, doc, p)
+			for i := range l.cfg.MaxGrants {
+				l.allow("login", TagName(app, fmt.Sprint(i)), entry{permission: p})
+			}
+		},
+	} {
+		l := newLedger(&Config{MaxGrants: 6, MaxTags: 1}, grants.Open(grants.Config{}, time.Hour, 16))
+		before(l)
+		l.cover("login", app, doc, p)
+		if got := l.raw("login", layer).permission; got != p {
+			t.Errorf("%s: the layer has the permission %v, want %v", name, got, p)
+		}
+	}
+}
+
 // However the entries of a full ledger are evicted, a refused permission does not come back.
 func TestEvictionRevivesNoGrant(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
