@@ -43,3 +43,19 @@ func TestLayerOnDifferentLowerLayersHasNoPosition(t *testing.T) {
 		})
 	}
 }
+
+func TestLatestImageGivesThePositions(t *testing.T) {
+	runPrefetchTest(t, "also if it was read before", func(w *prefetchWorld) {
+		w.push("first", []int{1, 2}, nil)
+		w.push("second", []int{1, 3}, nil)
+		shared := blobIn{oci.Ref{Registry: "registry.test", Repository: "team/app"}, w.layerDigest(1)}
+		var images []uint32
+		for _, tag := range []string{"first", "first", "second", "first"} {
+			w.get("manifests/" + tag)
+			images = append(images, w.positions.of(shared).Image)
+		}
+		if first := images[0]; images[1] != first || images[2] == first || images[3] != first {
+			w.t.Errorf("the shared layer is in the images %v", images)
+		}
+	})
+}
