@@ -49,7 +49,8 @@ func (c *Client) attempt(ctx context.Context, q *query) (*answer, error) {
 		defer time.AfterFunc(q.patience, func() { leave(context.DeadlineExceeded) }).Stop()
 	}
 	if q.patience == 0 || q.isPatient() {
-		go c.leaveIfSilent(wait, leave, q.ep)
+		ep := q.ep
+		defer time.AfterFunc(headerTimeout/2, func() { c.leaveIfSilent(wait, leave, ep) }).Stop()
 	}
 	a, _, err := c.gets.Do(wait, key, func(ctx context.Context) (*answer, error) {
 		return c.awaitAnswer(ctx, &own, key)

@@ -40,15 +40,16 @@ func isFromRegistry(resp *http.Response) bool {
 }
 
 // leaveIfSilent probes /v2/ while a request waits, and calls leave if the probe gets no answer
-// either. That happens after headerTimeout at the earliest. leave has to end ctx, and
-// leaveIfSilent returns when ctx ends.
+// either. The request has waited for half of headerTimeout, and the first probe gets the other
+// half. leave has to end ctx, and leaveIfSilent returns when ctx ends.
 func (c *Client) leaveIfSilent(ctx context.Context, leave context.CancelCauseFunc, ep *endpoint) {
-	for wait := headerTimeout / 2; sleep.For(ctx, wait); wait = resendTime {
+	for ctx.Err() == nil {
 		probe, cancel := context.WithTimeout(ctx, headerTimeout/2)
 		if !c.answers(probe, ep) {
 			<-probe.Done() // wait the full time even if something other than the registry has responded
 			leave(context.DeadlineExceeded)
 		}
 		cancel()
+		sleep.For(ctx, resendTime)
 	}
 }
