@@ -86,7 +86,7 @@ func Content(d digest.Digest) (content digest.Digest, scoped bool) {
 	}
 	for _, a := range algorithms {
 		if len(rest) == 2*(scopeSize+a.Size()) {
-			return digest.NewDigestFromEncoded(a, rest[2*scopeSize:]), true
+			return digest.Digest(string(a) + ":" + rest[2*scopeSize:]), true
 		}
 	}
 	return d, false

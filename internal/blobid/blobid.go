@@ -21,7 +21,7 @@ func Of(name digest.Digest) digest.Digest {
 		return name
 	}
 	sum := sha256.Sum256([]byte("meshd blob id\x00" + name))
-	return digest.NewDigestFromBytes(digest.SHA256, sum[:])
+	return digest.Digest("sha256:" + hex.EncodeToString(sum[:]))
 }
 
 // Proof returns the text by which a node shows that it knows a name. It is of no use to other nodes.
