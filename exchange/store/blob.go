@@ -234,7 +234,7 @@ func reopen(like interface{ Stat() (fs.FileInfo, error) }, names ...string) (*os
 		return nil, err
 	}
 	for _, name := range names {
-		f, err := os.Open(name)
+		f, err := openFile(name, os.O_RDONLY)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -39,7 +40,7 @@ func (d *faultDisk) fault(op, name string) (apply bool, err error) {
 // for a sidecar, which can be computed again; for a file that was not removed, which Open finds;
 // and for a directory that was not synced, which has either the old file or the new one.
 func (d *faultDisk) mayBeIgnored() bool {
-	return d.failedOp == "remove" || d.failedOp == "syncdir" || strings.HasSuffix(d.failedFile, metaExt+tempExt) ||
+	return d.failedOp == "remove" || d.failedOp == "syncdir" || strings.Contains(filepath.Base(d.failedFile), metaExt) ||
 		d.failedOp == "rename" && strings.Contains(d.failedFile, "blobs") // into trash/: deleted in place
 }
 

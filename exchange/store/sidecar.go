@@ -107,6 +107,16 @@ func (s *Store) writeSidecar(d digest.Digest, side Outline, sync bool) error {
 	return s.replaceFile(s.paths.meta(d), b, sync)
 }
 
+// createSidecar writes the sidecar of a blob that is not in blobs/ yet. It needs no temporary file:
+// nobody reads the sidecar meanwhile, and what a crash leaves of it fails its checksum.
+func (s *Store) createSidecar(d digest.Digest, side Outline) error {
+	b, err := side.MarshalBinary()
+	if err != nil {
+		return err
+	}
+	return s.writeFile(s.paths.meta(d), b, false)
+}
+
 // wantedMark is a bit in the mode of a sidecar. It is set for all blobs except those of
 // classCopied.
 const wantedMark os.FileMode = 0o200
