@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/opencontainers/go-digest"
@@ -17,16 +18,15 @@ func CheckName(name digest.Digest) error { return checkDigest(name) }
 
 func checkDigest(d digest.Digest) error {
 	d, _ = Content(d)
-	switch err := d.Validate(); {
-	case errors.Is(err, digest.ErrDigestUnsupported):
-		return fmt.Errorf("digest %q: %w", d, ErrUnsupported)
-	case err != nil:
+	algorithm, encoded, _ := strings.Cut(string(d), ":")
+	a := digest.Algorithm(algorithm)
+	if slices.Contains(algorithms, a) && len(encoded) == 2*a.Size() && !strings.ContainsFunc(encoded, isNotHex) {
+		return nil
+	}
+	if err := d.Validate(); err != nil && !errors.Is(err, digest.ErrDigestUnsupported) { // too slow for valid names
 		return fmt.Errorf("digest %q: %w: %w", d, ErrInvalid, err)
 	}
-	if a := d.Algorithm(); a != digest.SHA256 && a != digest.SHA512 {
-		return fmt.Errorf("digest %q: %w", d, ErrUnsupported)
-	}
-	return nil
+	return fmt.Errorf("digest %q: %w", d, ErrUnsupported)
 }
 
 // A blob is named by its registry and its digest. So what one registry allows or sends has no effect
