@@ -62,6 +62,7 @@
 //	manifest.go      the order of sources, for a tag or digest
 //	platforms.go     asks about the platform of an index for a client that has the image
 //	askmanifest.go   asks the registry; document.go reads its response, copies.go keeps the bytes
+//	                 and caches what was parsed of them
 //	ask.go           shares requests about digests, and caches denials
 //	down.go          when a registry counts as down
 //	outage.go        sources 3 to 5; vouch.go has source 4
