@@ -16,6 +16,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/origin"
@@ -150,10 +151,17 @@ type problem struct {
 	body   []byte      // OCI error JSON
 
 	registryDown bool // the status is a 503 of the registry, not of this node
+	outOfFiles   bool // the status is a 503 because this node lacks file descriptors
 }
 
 // problemOf returns the answer to a request that failed with err.
 func problemOf(err error, rq request) problem {
+	if openfiles.Exhausted(err) {
+		p := newProblem(http.StatusServiceUnavailable)
+		p.outOfFiles = true
+		p.body = errorBody(codeUnavailable, rq.target()+openfiles.Problem+": try again, and "+openfiles.Remedy)
+		return p
+	}
 	cause := err
 	var oe oci.OriginError
 	if errors.As(err, &oe) {

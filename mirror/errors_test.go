@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -98,6 +99,19 @@ func TestErrorsWithoutRow(t *testing.T) {
 				t.Fatalf("%d %s, want %d", p.status, p.body, c.status)
 			}
 		})
+	}
+}
+
+func TestLackOfDescriptorsIsThisNodesFault(t *testing.T) {
+	for name, err := range map[string]error{
+		"dial": &origin.Error{Err: os.NewSyscallError("socket", syscall.EMFILE)},
+		"file": &os.PathError{Op: "open", Err: syscall.ENFILE},
+	} {
+		p := problemOf(err, request{route: route{endpoint: endpointBlob}})
+		retryable := p.status == http.StatusServiceUnavailable && p.header.Get("Retry-After") != ""
+		if !retryable || p.registryDown || !strings.Contains(string(p.body), "this node has too many open files") {
+			t.Errorf("%s: %d %v %s", name, p.status, p.header, p.body)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"regexp"
 
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/origin"
 	"github.com/meshd-project/meshd/mirror/outcome"
@@ -20,6 +21,9 @@ const needsProxy = "needs_proxy"
 func (m *Mirror) shouldHangUp(r *http.Request, rq request, err error) bool {
 	isDocker := isBuildKit(r) || isDockerd(r) && usesContainerdResolver(r)
 	if !isDocker || !asksMirror(r) || !resolvesImage(r, rq) {
+		return false
+	}
+	if openfiles.Exhausted(err) {
 		return false
 	}
 	var untrusted *tls.CertificateVerificationError

@@ -169,6 +169,7 @@ func (m *Mirror) fail(w http.ResponseWriter, r *http.Request, rq request, err er
 	}
 	p := problemOf(err, rq)
 	o.Status, o.Problem, o.RegistryDown = p.status, p.text(rq), p.registryDown
+	o.OutOfFiles = p.outOfFiles
 	o.Bypass = m.bypassReason(r, rq, err)
 	o.NoTypo = o.Bypass != "" && m.rulesOutTypo(r, rq, err)
 	if p.status == http.StatusForbidden && m.hidesRegistryError(r, rq, err) {

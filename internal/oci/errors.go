@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"github.com/meshd-project/meshd/internal/openfiles"
 )
 
 // What a registry has responded, for errors.Is.
@@ -43,8 +45,12 @@ type OriginError interface {
 }
 
 // IsOutage reports whether err is an outage of the registry: it was not reached, is overloaded
-// or broken. Such an error says nothing about what the client may read.
+// or broken. Such an error says nothing about what the client may read. This node's own lack of
+// file descriptors is no outage.
 func IsOutage(err error) bool {
+	if openfiles.Exhausted(err) {
+		return false
+	}
 	var oe OriginError
 	if errors.As(err, &oe) {
 		status, _, _ := oe.HTTP()

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/mirror/send"
 )
 
@@ -98,6 +99,12 @@ type Error struct {
 
 // ErrBusy refuses a request because too many are being answered.
 var ErrBusy = &Error{Code: Throttled, Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: errors.New("too many files at once")}
+
+// ErrOutOfFiles is the response if this node lacks file descriptors.
+var ErrOutOfFiles = &Error{
+	Code: Throttled, Status: http.StatusServiceUnavailable, RetryAfter: time.Second,
+	Err: errors.New(openfiles.Problem + ": try again, and " + openfiles.Remedy),
+}
 
 // Answer has the status and the headers of a response that did not bring the file.
 type Answer struct {

@@ -16,6 +16,7 @@ import (
 	logging "github.com/ipfs/go-log/v2"
 
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/mirror/send"
 )
@@ -292,6 +293,9 @@ func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	var e *Error
 	switch {
+	case openfiles.Exhausted(err):
+		log.Warnw("file not served", "err", err)
+		e = ErrOutOfFiles
 	case errors.As(err, &e):
 	case errors.Is(err, context.DeadlineExceeded):
 		e = problem(Timeout, http.StatusGatewayTimeout, "no data within "+h.cfg.OpenTimeout.String())

@@ -12,6 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -159,7 +160,11 @@ func (h *Hub) fail(w http.ResponseWriter, r *http.Request, err error) {
 	log.Warnw("request for the hub failed", "path", r.URL.Path, "err", err)
 	status, text := http.StatusGatewayTimeout, "the hub does not answer, and no copy is here"
 	var problem *gateway.Error
-	if errors.As(err, &problem) {
+	switch {
+	case openfiles.Exhausted(err):
+		status, text = gateway.ErrOutOfFiles.Status, gateway.ErrOutOfFiles.Err.Error()
+		o.OutOfFiles = true
+	case errors.As(err, &problem):
 		status, text = problem.Status, problem.Err.Error()
 	}
 	o.Status, o.Problem = status, text

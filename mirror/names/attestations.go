@@ -108,7 +108,7 @@ func (r *Resolver) listing(ctx context.Context, attestation oci.Image, q Query) 
 	switch l, err := r.Referrers(ctx, q); {
 	case err != nil:
 		byTag, tagErr := r.listingByTag(ctx, q)
-		if q.by == ownNode && byTag.Stored.Digest == "" && oci.IsOutage(err) {
+		if q.by == ownNode && byTag.Stored.Digest == "" && isSilence(err) {
 			return Listing{}, err // Docker would go on, but the API may have signatures to preheat
 		}
 		return byTag, tagErr

@@ -143,7 +143,7 @@ func (r *Resolver) untilSilent(ctx context.Context, n Name) (_ context.Context, 
 func isDown(err error) bool {
 	var certificate *tls.CertificateVerificationError
 	var large oci.TooLargeError
-	return isSilence(err) && !errors.As(err, &certificate) && !errors.As(err, &large) && !isShortLimit(err)
+	return isOutage(err) && !errors.As(err, &certificate) && !errors.As(err, &large) && !isShortLimit(err)
 }
 
 // isShortLimit reports whether an error is a 429 whose pause a client can wait for.

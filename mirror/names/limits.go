@@ -39,7 +39,7 @@ func (r *Resolver) Limited(n Name) bool {
 // own. In an outage they may have earlier grants, here or on other nodes.
 func (r *Resolver) LoginMayHelp(ref oci.Ref, err error) bool {
 	mayHaveGrant := r.SharesGrants() || age(r.lastLogin(Name{Ref: ref})) < r.cfg.StalePrivateTTL
-	return oci.IsLimit(err) || isSilence(err) && mayHaveGrant
+	return oci.IsLimit(err) || isOutage(err) && mayHaveGrant
 }
 
 // LoginWorked reports whether a client's credentials should be sent without an anonymous attempt.

@@ -61,7 +61,7 @@ func rangePatience(c Caller) time.Duration {
 func (r *Resolver) startRenewal(c Caller, n Name) *renewal {
 	return r.renewals.start(r.ledger.key(c.Auth, n), func(ctx context.Context) error {
 		err := r.renewBlob(ctx, c, n)
-		if g, usable := r.ledger.stale(c.Auth, n); usable && isSilence(err) && ctx.Err() == nil {
+		if g, usable := r.ledger.stale(c.Auth, n); usable && isOutage(err) && ctx.Err() == nil {
 			r.noteFailure(c, Name{}, err)
 			r.logStale(n, g)
 		}

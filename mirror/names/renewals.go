@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/openfiles"
 )
 
 const (
@@ -110,9 +111,14 @@ func (r *renewal) silent(ctx context.Context, patience time.Duration) bool {
 		}
 	}
 	if r.isDone() {
-		return isSilence(r.err)
+		return isOutage(r.err)
 	}
-	return ctx.Err() == nil && (r.previous == nil || isSilence(r.previous))
+	return ctx.Err() == nil && (r.previous == nil || isOutage(r.previous))
 }
 
-func isSilence(err error) bool { return err != nil && oci.IsOutage(err) }
+// isOutage reports whether a request has failed by the registry's fault, so that records may serve.
+func isOutage(err error) bool { return err != nil && oci.IsOutage(err) }
+
+// isSilence reports whether a request has brought no decision of the registry, so that it has to be
+// repeated later.
+func isSilence(err error) bool { return isOutage(err) || openfiles.Exhausted(err) }

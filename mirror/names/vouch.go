@@ -51,7 +51,7 @@ func (r *Resolver) mayVouch(ref oci.Ref, cause error) bool {
 	if !r.Vouches(ref) {
 		return false
 	}
-	return oci.IsGone(cause) || isSilence(cause) && !oci.IsLimit(cause)
+	return oci.IsGone(cause) || isOutage(cause) && !oci.IsLimit(cause)
 }
 
 // mayNeedVouchedCopy reports whether even a fresh permission may not be enough. In an outage, the

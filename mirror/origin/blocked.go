@@ -9,6 +9,8 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/meshd-project/meshd/internal/openfiles"
 )
 
 const (
@@ -41,7 +43,11 @@ func (c *Client) NeedsProxy(ctx context.Context, registry string) bool {
 	}
 	probe, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if c.answers(dials.watch(probe, host), c.withHostAccess(ep)) {
+	err = c.ping(dials.watch(probe, host), c.withHostAccess(ep))
+	if openfiles.Exhausted(err) {
+		return false
+	}
+	if err == nil {
 		dials.note(host, true)
 	}
 	return ctx.Err() == nil && dials.giveUp(host)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/internal/retryafter"
 	"github.com/meshd-project/meshd/mirror/origin/route"
 )
@@ -279,6 +280,8 @@ func networkError(ctxErr error, q *query, cause, err error) *Error {
 		return already
 	case errors.Is(err, ErrRefused), errors.Is(err, ErrInvalid), errors.Is(err, ErrClosed):
 		e.Err = clipped{err}
+	case openfiles.Exhausted(err):
+		e.Err, e.Temporary, e.retry = clipped{err}, true, true
 	case errors.As(err, &timeout) && timeout.Timeout():
 		e.Err, e.Temporary = fmt.Errorf("%w: %w", ErrTimeout, clipped{err}), true
 	case errors.As(err, &dns) && dns.IsNotFound, errors.As(err, &verify), errors.As(err, &proxy) && proxy.Status < 500:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/openfiles"
 )
 
 const (
@@ -99,6 +100,9 @@ func (c *Client) sendToAddress(ctx context.Context, q *query, at *address, moreA
 func addressFailed(err error) bool {
 	var e *Error
 	if !errors.As(err, &e) || errors.Is(err, ErrRefused) || errors.Is(err, ErrReference) {
+		return false
+	}
+	if openfiles.Exhausted(err) {
 		return false
 	}
 	return e.Status == 0 || e.Status >= 500 || e.Status == http.StatusTooManyRequests

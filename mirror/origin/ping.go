@@ -6,31 +6,42 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 // Answers reports whether a registry is reached at its own first address: /v2/ answers with a
-// challenge, or with success and no web page. It asks without credentials.
+// challenge, or with success and no web page. It asks without credentials. If this node has no file
+// descriptor for the request, the registry counts as reached.
 func (c *Client) Answers(ctx context.Context, registry string) bool {
 	ep, err := c.endpoint(registry)
 	return err == nil && c.answers(ctx, c.withHostAccess(ep))
 }
 
 func (c *Client) answers(ctx context.Context, ep *endpoint) bool {
+	err := c.ping(ctx, ep)
+	return err == nil || openfiles.Exhausted(err)
+}
+
+// ping requests /v2/. It returns ErrInvalid if something other than a registry responds.
+func (c *Client) ping(ctx context.Context, ep *endpoint) error {
 	ctx, cancel := context.WithTimeout(ctx, headerTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, (&url.URL{Scheme: ep.base.Scheme, Host: ep.base.Host, Path: apiRoot + "/"}).String(), nil)
 	if err != nil {
-		return false
+		return err
 	}
 	req.Header.Set("User-Agent", c.agents.choose(ctx, ep.name))
 	resp, err := direct{ep}.RoundTrip(req)
 	if err != nil {
-		return false
+		return err
 	}
 	_ = resp.Body.Close()
 	c.pulls.recognize(ep.name, resp.Header)
-	return isFromRegistry(resp)
+	if !isFromRegistry(resp) {
+		return ErrInvalid
+	}
+	return nil
 }
 
 // isFromRegistry reports whether a response at /v2/ is a challenge, or a success and no web page.

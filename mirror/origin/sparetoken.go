@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/openfiles"
 )
 
 // A token may work for much longer than its server says. Quay's last an hour, but come without
@@ -44,7 +45,8 @@ func (t *tokens) get(ctx context.Context, q *query, ownKind addressKinds, key to
 
 // isTokenServerDown reports whether a request for a token has failed without a decision.
 func isTokenServerDown(err error) bool {
-	return !isRefusal(err) && !errors.Is(err, ErrRefused) && !errors.Is(err, ErrClosed)
+	isLocal := errors.Is(err, ErrRefused) || errors.Is(err, ErrClosed) || openfiles.Exhausted(err)
+	return !isRefusal(err) && !isLocal
 }
 
 // spareFor returns the expired token that q may try.

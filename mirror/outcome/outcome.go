@@ -20,6 +20,7 @@ type Outcome struct {
 	Left    bool   // the client has left before the end
 
 	RegistryDown bool // Status is a 503 of the registry, not of this node
+	OutOfFiles   bool // Status is a 503 because this node lacks file descriptors
 	Ignored      bool // the request counts for no pull, neither as served nor as failed
 
 	// RecordedAt is the time of the record from which the request was served in an outage, or zero.

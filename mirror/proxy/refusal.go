@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"github.com/meshd-project/meshd/internal/openfiles"
 )
 
 // refusal is an error whose reason the client gets.
@@ -20,11 +22,14 @@ func refusef(status int, format string, args ...any) *refusal {
 	return &refusal{status: status, reason: printable(fmt.Sprintf(format, args...))}
 }
 
-// refusalOf returns the answer to an error: err itself if it is a refusal, else a 502 for t.
+// refusalOf returns the answer to an error: err itself if it is a refusal, else a 502 or 503 for t.
 func refusalOf(t target, err error) *refusal {
 	var r *refusal
 	if errors.As(err, &r) {
 		return r
+	}
+	if openfiles.Exhausted(err) {
+		return refusef(http.StatusServiceUnavailable, "%s: %s: try again, and %s", t, openfiles.Problem, openfiles.Remedy)
 	}
 	return refusef(http.StatusBadGateway, "%s: %v", t, err)
 }

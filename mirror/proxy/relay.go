@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/names"
 )
@@ -78,12 +79,15 @@ func (x relay) noteRefusal(repository, login string) {
 }
 
 // try sends a request, and returns nil in an outage: after an error, a 5xx, a 429 or the timeout.
-// It returns an error only if the request's context has ended.
+// It returns an error only if the request's context has ended, or this node lacks file descriptors.
 func try(send roundTrip, r *http.Request, timeout time.Duration) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(r.Context()) // ends with the client's request
 	timer := time.AfterFunc(timeout, cancel)
 	resp, err := send(r.WithContext(ctx))
 	inTime := timer.Stop()
+	if openfiles.Exhausted(err) {
+		return nil, err
+	}
 	if err != nil {
 		log.Debugw("registry unavailable", "addr", r.URL.Host, "err", err)
 		return nil, r.Context().Err()

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/internal/retryafter"
 	"github.com/meshd-project/meshd/mirror/origin"
 )
@@ -85,6 +86,8 @@ func networkError(ctx context.Context, u *url.URL, err error) *Error {
 		e.Err = context.Cause(ctx)
 	case errors.Is(err, origin.ErrRefused), errors.Is(err, ErrRefused):
 		e.Err = fmt.Errorf("%w: %w", ErrRefused, err)
+	case openfiles.Exhausted(err):
+		e.Err = err
 	case errors.As(err, &timeout) && timeout.Timeout():
 		e.Err = fmt.Errorf("%w: %w", ErrTimeout, err)
 	default:

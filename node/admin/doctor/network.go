@@ -12,6 +12,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/internal/runtimes/hostmirrors"
 	"github.com/meshd-project/meshd/mirror/origin"
 	"github.com/meshd-project/meshd/node/mesh/p2p"
@@ -127,6 +128,8 @@ func registryCheck(name string, err error) Check {
 		return Check{OK, "registry " + name, "answers", ""}
 	case errors.Is(err, oci.ErrThrottled):
 		return Check{Warn, "registry " + name, firstLine(err), "wait, or pull with credentials: this host has used up its quota"}
+	case openfiles.Exhausted(err):
+		return Check{Warn, "registry " + name, "unchecked: " + openfiles.Problem, openfiles.Remedy}
 	case isTLSError(err):
 		return Check{Fail, "registry " + name, firstLine(err), "compare the certificates of the registry with ca=, cert= and key= of --registry, and the clock of this host"}
 	case errors.Is(err, origin.ErrUnreachable):

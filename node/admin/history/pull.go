@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/mirror/outcome"
 )
 
@@ -61,6 +62,8 @@ type Pull struct {
 	Public bool   `json:"public"`           // everybody may know the image
 	// RegistryDown means that Status is a 503 of the registry, not of this node.
 	RegistryDown bool `json:"registry_down,omitempty"`
+	// OutOfFiles means that Status is a 503 because this node lacked file descriptors.
+	OutOfFiles bool `json:"out_of_files,omitempty"`
 	// Bypass is the reason for the result Bypassed.
 	Bypass outcome.Bypass `json:"bypass,omitempty"`
 	// Unchecked means that the registry has not confirmed the name: the client was served from a
@@ -112,6 +115,9 @@ func (p *Pull) Reason() string {
 		if p.RegistryDown {
 			return "the registry was unavailable"
 		}
+		if p.OutOfFiles {
+			return openfiles.Problem + ": " + openfiles.Remedy
+		}
 		return "this node could not serve it"
 	case http.StatusGatewayTimeout:
 		return "the registry did not answer in time"
@@ -125,6 +131,7 @@ type problem struct {
 	text         string
 	left         bool
 	registryDown bool
+	outOfFiles   bool
 }
 
 // current is a pull whose client may send more requests. Pulls.mu guards it.
@@ -159,7 +166,7 @@ func (c *current) end(o *outcome.Outcome, d *exchange.Delivery, began, now time.
 	case o.Bypass != "":
 		c.refusal.add(o, now)
 	case o.Left || o.Problem != "":
-		c.problems[o.Part] = problem{o.Status, o.Problem, o.Left, o.RegistryDown}
+		c.problems[o.Part] = problem{o.Status, o.Problem, o.Left, o.RegistryDown, o.OutOfFiles}
 	default:
 		c.served = true
 		delete(c.problems, o.Part)
@@ -247,6 +254,7 @@ func (c *current) summary(now time.Time, name func(peer.ID) string) Pull {
 	}
 	result, why := c.result()
 	p.Result, p.Status, p.Cause, p.RegistryDown = result, why.status, why.text, why.registryDown
+	p.OutOfFiles = why.outOfFiles
 	// Requests run in parallel, so the sum of their waits is scaled to the duration of the pull.
 	scale := min(1, took.Seconds()/max(c.busy.Seconds(), 1e-9))
 	waited := 0.0
