@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// buffers lends memory for pieces and blocks on their way from the network to the disk. The size of
-// each buffer is a power of two.
+// buffers lends memory for pieces and blocks on their way from the network to the disk, and for
+// bytes on their way to clients (Reader.WriteTo). The size of each buffer is a power of two.
 //
 // get never waits for a free buffer, because slow senders may hold theirs for minutes. Instead, a
 // piece for which there is no room goes to the disk block by block, which needs a sixteenth of the
