@@ -2,12 +2,12 @@ package node
 
 import (
 	"context"
-	"os"
 	"runtime/metrics"
 	"time"
 
 	"github.com/prometheus/procfs"
 
+	"github.com/meshd-project/meshd/internal/openfiles"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/node/config"
 )
@@ -54,13 +54,19 @@ func (m *mesh) watchCapacity(ctx context.Context) error {
 		limit:   int64(maxPeers(m.cfg)), used: func() int64 { return int64(len(m.host.Network().Conns())) },
 	}, {
 		warning: "close to the memory limit: raise it, see docs/limits.md",
-		limit:   memoryLimit(os.DirFS("/")), used: memoryInUse,
+		limit:   memoryLimit(), used: memoryInUse,
 	}}
 	if self, err := procfs.Self(); err == nil {
 		limits, _ := self.Limits()
 		all = append(all, &capacity{
 			warning: "close to the limit of open files: raise it with LimitNOFILE or ulimit -n",
-			limit:   int64(limits.OpenFiles), used: func() int64 { n, _ := self.FileDescriptorsLen(); return int64(n) },
+			limit:   int64(limits.OpenFiles), used: func() int64 {
+				n, err := self.FileDescriptorsLen()
+				if openfiles.Exhausted(err) { // counting takes a descriptor too
+					return int64(limits.OpenFiles)
+				}
+				return int64(n)
+			},
 		})
 	}
 	for sleep.For(ctx, capacityInterval) {

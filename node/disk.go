@@ -57,7 +57,7 @@ func openStore(cfg *config.Config, migration store.Migration) (*store.Store, err
 	c.Migration = migration
 	c.PinsCopy = inDataDir(cfg, config.PinsFile)
 	c.OwnDisk = hasOwnDisk(os.DirFS("/"), cfg.DataDir)
-	c.MaxDirty = memoryLimit(os.DirFS("/")) / 4 // the page cache counts towards the limit
+	c.MaxDirty = memoryLimit() / 4 // the page cache counts towards the limit
 	s, err := store.Open(c)
 	if err != nil {
 		return nil, fmt.Errorf("open the store (--data-dir, --containerd-content): %w", fileperm.Explain(err))

@@ -1,38 +1,32 @@
 package node
 
 import (
-	"io/fs"
-	"path"
-	"slices"
-	"strconv"
-	"strings"
+	"math"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// noMemoryLimit is the value from which a limit counts as none. Version 1 of cgroups reports an
-// even larger number if there is no limit.
-const noMemoryLimit = 1 << 60
+// heapShare is the share of the cgroup's memory limit that Go's collector aims for. The limit also
+// has to cover socket buffers, the program's code and blobs that are not on the disk yet.
+const heapShare = 0.7
 
-// memoryLimit returns the lowest memory limit of this process's cgroup and those above it, in bytes, or
-// 0 if there is none. root is the root of the file system.
-func memoryLimit(root fs.FS) (limit int64) {
-	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
-	for line := range strings.Lines(string(groups)) {
-		_, rest, _ := strings.Cut(strings.TrimSpace(line), ":")
-		controllers, group, _ := strings.Cut(rest, ":")
-		dir, file := "sys/fs/cgroup", "memory.max"
-		if slices.Contains(strings.Split(controllers, ","), "memory") {
-			dir, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
-		} else if controllers != "" {
-			continue
-		}
-		for name := range strings.SplitSeq(group, "/") { // the first name is "", which is where a container sees its own group
-			dir = path.Join(dir, name)
-			text, _ := fs.ReadFile(root, path.Join(dir, file))
-			n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-			if err == nil && n > 0 && n < noMemoryLimit && (limit == 0 || n < limit) {
-				limit = n
-			}
-		}
+// LimitHeap makes Go's collector work harder as the process nears its cgroup's memory limit. It
+// does nothing if GOMEMLIMIT is set.
+func LimitHeap() {
+	limit, err := memlimit.Set(memlimit.WithRatio(heapShare))
+	if err != nil {
+		log.Infow("cannot read the memory limit of the cgroup: set GOMEMLIMIT if there is one", "err", err)
+	} else if limit < math.MaxInt64 {
+		log.Infow("memory limit of the garbage collector", "bytes", limit)
 	}
-	return limit
+}
+
+// memoryLimit returns the lowest memory limit of this process's cgroup and those above it, in
+// bytes, or 0 if there is none.
+func memoryLimit() int64 {
+	limit, err := memlimit.FromCgroup()
+	if err != nil {
+		return 0
+	}
+	return int64(min(limit, math.MaxInt64))
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -123,6 +124,10 @@ func (r *runCommand) run(ctx context.Context, c config.Config, std cli.Streams, 
 	if r.Check {
 		return check(ctx, c, std)
 	}
+	node.LimitHeap()
+	// Go reads the system's CAs only once. That must not happen in a burst of pulls, when the node
+	// may have no file descriptor to spare.
+	_, _ = x509.SystemCertPool()
 	// With a stale mount of certs.d, the node would bypass the host's mirrors.
 	err := mounts.Find(c.Origin.MirrorsFrom...).Watch(ctx, func(ctx context.Context) error { return node.Run(ctx, c) })
 	if errors.Is(err, syscall.EADDRINUSE) && r.nodeAnswers(ctx) {
