@@ -18,6 +18,8 @@
 // Command is `make sim-whole` (command.go). It also runs each scenario with the policy alone, and
 // writes both results below each other (compare.go).
 //
+// The tests also draw bursts of pulls on one host, which no scenario can describe (burst_test.go).
+//
 // # Limits
 //
 // The seed decides the identities of the nodes and the script. It does not decide the order of goroutines

@@ -42,12 +42,8 @@ func Run(t *testing.T, s *spec.Scenario, opts Options) (result *Result, err erro
 	if opts.Progress == nil {
 		opts.Progress = func(string) {}
 	}
-	t.Setenv("NO_PROXY", "*") // the network in memory has no proxy
-	dir, began := t.TempDir(), time.Now()
-	defer emptyPools()
-	synctest.Test(t, func(t *testing.T) {
-		// The virtual clock begins in the year 2000, and the nodes compare it with the times of their files.
-		time.Sleep(time.Until(began))
+	began := time.Now()
+	onVirtualClock(t, func(t *testing.T, dir string) {
 		r := &run{scenario: s, script: vnet.NewScript(s), opts: opts}
 		result, err = r.simulate(t.Context(), dir)
 	})
@@ -55,6 +51,18 @@ func Run(t *testing.T, s *spec.Scenario, opts Options) (result *Result, err erro
 		result.WallS = time.Since(began).Seconds()
 	}
 	return result, err
+}
+
+// onVirtualClock calls f in a synctest bubble, with a directory for the nodes.
+func onVirtualClock(t *testing.T, f func(t *testing.T, dir string)) {
+	t.Setenv("NO_PROXY", "*") // the network in memory has no proxy
+	dir, now := t.TempDir(), time.Now()
+	defer emptyPools()
+	synctest.Test(t, func(t *testing.T) {
+		// The virtual clock begins in the year 2000, and the nodes compare it with the times of their files.
+		time.Sleep(time.Until(now))
+		f(t, dir)
+	})
 }
 
 // emptyPools empties every sync.Pool. Libraries keep timers there, which must not be used outside
