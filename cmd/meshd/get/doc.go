@@ -27,7 +27,8 @@
 // # Images
 //
 // An [Image] is pulled through the node's mirror, or from the registry if no mirror answers. It is
-// written to an OCI layout or an archive of one.
+// written to an OCI layout or an archive of one. layers.go keeps the cost of a layer independent of
+// the number of layers.
 //
 // # Errors
 //

@@ -151,7 +151,7 @@ func (m *Image) writeLayout(ref name.Reference, desc *remote.Descriptor, dir str
 			return err
 		}
 		m.Progress.Start("the registry", 0, -1)
-		return to.AppendIndex(index, named)
+		return to.AppendIndex(splitIndex{index, desc}, named)
 	}
 	img, err := m.selectImage(desc)
 	if err != nil {
@@ -166,7 +166,7 @@ func (m *Image) writeLayout(ref name.Reference, desc *remote.Descriptor, dir str
 		size += l.Size
 	}
 	m.Progress.Start("the registry", 0, size)
-	return to.AppendImage(img, named)
+	return to.AppendImage(splitImage{img, desc}, named)
 }
 
 // moveToTarget moves the layout to the target, or writes an archive of it there.
