@@ -18,6 +18,8 @@
 //
 // A [Model] runs a Job for each file that its directory lacks.
 //
+//	modelfiles.go   downloads eight small files at a time, and then the large ones one by one
+//	sumprogress.go  shows the small files as one download
 //	modelsource.go  sends each request to the node, or else to the node's hub
 //	stage.go        keeps new files out of sight until all are complete
 //	folder.go       records which files came from the hub, and finds those of other revisions

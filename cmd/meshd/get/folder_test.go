@@ -68,6 +68,7 @@ func (m *testModel) interruptAt(name string) {
 	ctx, cancel := context.WithCancel(m.t.Context())
 	defer cancel()
 	run := m.Model
+	run.oneByOne = true
 	run.Progress = func(at string) Progress {
 		if at == filepath.Join(m.Target, name) {
 			cancel()

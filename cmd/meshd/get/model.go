@@ -32,17 +32,18 @@ type Model struct {
 	Limit  *rate.Limiter // nil: no limit
 	// MakeRoom allows deleting the old files first, if both revisions do not fit on the disk.
 	MakeRoom bool
-	// Progress returns what shows the download of one file.
+	// Progress returns what shows the download of one file, or of all small ones.
 	Progress func(name string) Progress
 	Note     func(s string)
 
 	// For tests.
-	hub  string
-	free func() int64
+	hub      string
+	free     func() int64
+	oneByOne bool // no file counts as small
 }
 
-// Run downloads the files that the target lacks, one after the other, and moves them there when all
-// are complete. Errors are of type *Error.
+// Run downloads the files that the target lacks, and moves them there when all are complete. Errors
+// are of type *Error.
 func (m *Model) Run(ctx context.Context) error { return withExitCode(ctx, m.run(ctx)) }
 
 func (m *Model) run(ctx context.Context) error {
@@ -164,53 +165,6 @@ func (m *Model) header() http.Header {
 func (m *Model) request(r revision, f hub.Listed) File {
 	at := "/" + strings.TrimPrefix(r.repository, "models/") + "/resolve/" + r.commit + "/" + (&url.URL{Path: f.Path}).EscapedPath()
 	return File{URL: at, Header: m.header(), version: f.SHA256}
-}
-
-// getFiles downloads files to the stage and then calls install. The event "done" tells a program
-// that it can open the file, so it comes after install. A progress bar ends with its download.
-func (m *Model) getFiles(ctx context.Context, r revision, s *stage, files []hub.Listed, install func() error) (err error) {
-	var pending []Progress
-	defer func() {
-		for _, p := range pending {
-			p.Done(withExitCode(ctx, err))
-		}
-	}()
-	for _, f := range files {
-		p := m.Progress(filepath.Join(m.Target, f.Path))
-		err := m.getFile(ctx, r, f, s.path(f), p)
-		if _, events := p.(*eventLines); events && err == nil {
-			pending = append(pending, p)
-		} else {
-			p.Done(err)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", f.Path, err)
-		}
-	}
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	return install()
-}
-
-// getFile downloads one file, unless it is there already.
-func (m *Model) getFile(ctx context.Context, r revision, f hub.Listed, target string, progress Progress) error {
-	if isAt(ctx, f, target) {
-		progress.Start("an earlier run", f.Size, f.Size)
-		return nil
-	}
-	j := &Job{
-		File: m.request(r, f), Sources: []Source{r.source}, Target: target,
-		Limit: m.Limit, Progress: withoutDone{progress}, Note: m.Note,
-	}
-	if f.SHA256 != "" {
-		j.Digest = "sha256:" + f.SHA256
-	}
-	err := j.Run(ctx)
-	if err == nil && f.SHA256 == "" {
-		err = withExitCode(ctx, verifySmall(ctx, f, target))
-	}
-	return err
 }
 
 // verifySmall checks a file against its git object ID, and deletes it if it is wrong. A hub may

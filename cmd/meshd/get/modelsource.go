@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,7 +24,8 @@ const hubURL = "https://huggingface.co"
 const restartTime = 2 * time.Second
 
 // modelSource is the Source for the files of a model, whose File.URL is a path at the hub. It sends
-// each request to the node, and to the hub if the node does not respond.
+// each request to the node, and to the hub if the node does not respond. Several Jobs may use
+// it at once, each for another file.
 type modelSource struct {
 	Direct
 	node string // URL; "" to use only the hub
@@ -31,13 +33,8 @@ type modelSource struct {
 	note func(string)
 
 	hub      atomic.Value // URL, a string; "" if the node has responded without naming its hub
-	nodeGone bool         // the node did not respond to the last request
-	lastRead filePosition // where the node's last response began
-}
-
-type filePosition struct {
-	path string
-	off  int64
+	nodeGone atomic.Bool  // the node did not respond to the last request
+	lastRead sync.Map     // by File.URL: the offset, an int64, at which the node's last response began
 }
 
 func (m *Model) newSource() *modelSource {
@@ -67,11 +64,11 @@ func (s *modelSource) list(ctx context.Context, repository, revision, auth strin
 			stop()
 			s.setNodeGone(err != nil && ctx.Err() == nil && hub.StatusOf(err) == 0)
 		}
-		if at := s.hub.Load().(string); at != "" && (s.node == "" || s.nodeGone) {
+		if at := s.hub.Load().(string); at != "" && (s.node == "" || s.nodeGone.Load()) {
 			ask(ctx, at, s.Client)
 		}
 		wait, again := hub.TryAgain(err)
-		if s.nodeGone && err != nil && hub.StatusOf(err) == 0 {
+		if s.nodeGone.Load() && err != nil && hub.StatusOf(err) == 0 {
 			again = minRetryDelay<<(tries-1) < restartTime // a host without egress needs its node back
 		}
 		if !again || tries > maxFailures || !sleep.For(ctx, max(wait, minRetryDelay<<tries)) {
@@ -100,15 +97,17 @@ func (s *modelSource) Open(ctx context.Context, f File, off int64, tag string) (
 		return s.openAtNode(ctx, f, off, tag)
 	}
 	// If the node's last response broke off before its first byte, the hub gets this attempt.
-	stuck := s.lastRead == filePosition{f.URL, off}
-	s.lastRead = filePosition{}
+	last, _ := s.lastRead.LoadAndDelete(f.URL)
+	stuck := last == off
 	hangs := false
 	if s.node != "" && !stuck {
 		a, err := s.openAtNode(ctx, f, off, tag)
 		if err == nil {
-			s.lastRead = filePosition{f.URL, off}
+			s.lastRead.Store(f.URL, off)
 		}
-		if s.setNodeGone(noResponse(err) && ctx.Err() == nil); !s.nodeGone {
+		gone := noResponse(err) && ctx.Err() == nil
+		s.setNodeGone(gone)
+		if !gone {
 			return a, err
 		}
 		hangs = errors.Is(err, errNodeHangs)
@@ -127,7 +126,7 @@ func (s *modelSource) probe(ctx context.Context, f File) error {
 	if err != nil {
 		return err
 	}
-	s.lastRead = filePosition{}
+	s.lastRead.Delete(f.URL)
 	return a.Body.Close()
 }
 
@@ -136,17 +135,17 @@ func (s *modelSource) openAtNode(ctx context.Context, f File, off int64, tag str
 	f.URL = s.node + f.URL
 	for began := time.Now(); ; {
 		a, err := watched{s.Direct, s.dog}.Open(ctx, f, off, tag)
-		if !noResponse(err) || s.nodeGone || time.Since(began) > restartTime || !sleep.For(ctx, minRetryDelay) {
+		if !noResponse(err) || s.nodeGone.Load() || time.Since(began) > restartTime || !sleep.For(ctx, minRetryDelay) {
 			return a, err
 		}
 	}
 }
 
 func (s *modelSource) setNodeGone(gone bool) {
-	if gone && !s.nodeGone && s.hub.Load() != "" {
+	wasGone := s.nodeGone.Swap(gone)
+	if gone && !wasGone && s.hub.Load() != "" {
 		s.note("from the hub: the node does not answer")
 	}
-	s.nodeGone = gone
 }
 
 // noResponse reports whether a request has failed without an HTTP status.

@@ -61,6 +61,7 @@ func TestModelOutlivesNode(t *testing.T) {
 			}))
 			defer other.Close()
 			m.Node, m.hub, m.server.Siblings = node.Listener.Addr().String(), other.URL, 1
+			m.oneByOne = true
 			must(t, m.Run(t.Context()))
 			m.expect(files)
 			if sent := m.server.Sent(content["a.bin"]) + m.server.Sent(content["b.bin"]); sent != row.fromHub || !died.Load() {

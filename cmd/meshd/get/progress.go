@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -148,6 +149,9 @@ type eventLines struct {
 	size  int64     // -1 if unknown
 }
 
+// eventsMu is held while an event is written, because the files of a model share their output.
+var eventsMu sync.Mutex
+
 func (e *eventLines) emit(kind string, more func(*Event)) {
 	now := time.Now()
 	ev := Event{Event: kind, File: e.name, Done: e.done, Size: e.size, Seconds: now.Sub(e.began).Seconds()}
@@ -158,6 +162,8 @@ func (e *eventLines) emit(kind string, more func(*Event)) {
 		more(&ev)
 	}
 	e.last = now
+	eventsMu.Lock()
+	defer eventsMu.Unlock()
 	_ = e.enc.Encode(ev) // if the reader of the events has gone, the download continues
 }
 
