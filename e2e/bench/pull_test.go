@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"github.com/meshd-project/meshd/e2e/harness"
 	"github.com/meshd-project/meshd/e2e/table"
@@ -61,25 +62,15 @@ func cpuSeconds(t testing.TB, p *harness.Process) float64 {
 	t.Helper()
 	var sum float64
 	for _, pid := range processTree(t, p) {
-		data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+		var used unix.Timespec
+		err := unix.ClockGettime(int32(^pid<<3|2), &used) // the clock that clock_getcpuclockid(3) returns
 		if err != nil && pid != p.Cmd.Process.Pid {
 			continue // a child that has ended
 		}
 		harness.Must(t, err)
-		sum += statSeconds(t, string(data))
+		sum += float64(used.Nano()) / 1e9
 	}
 	return sum
-}
-
-// statSeconds returns the processor time that a line of /proc/PID/stat gives.
-func statSeconds(t testing.TB, line string) float64 {
-	t.Helper()
-	fields := strings.Fields(line[strings.LastIndexByte(line, ')')+1:])
-	user, err := strconv.ParseFloat(fields[11], 64)
-	harness.Must(t, err)
-	system, err := strconv.ParseFloat(fields[12], 64)
-	harness.Must(t, err)
-	return (user + system) / 100 // USER_HZ is 100 on every Linux that Go runs on
 }
 
 // memory returns a figure of /proc/PID/status in MiB. key is VmHWM for the greatest resident
@@ -210,8 +201,7 @@ type warmSide struct {
 
 // pull downloads the blob while server and client are bound to the given cores. It returns the
 // time of one download and the processor time that the server needed for it, both in seconds.
-// These are means of several downloads, because the kernel counts processor time in steps of 10
-// ms.
+// These are means of several downloads.
 func (s warmSide) pull(b *testing.B, server, client int) (seconds, cpu float64) {
 	b.Helper()
 	const pulls = 3
