@@ -79,6 +79,7 @@
 //	own jobs that run                 16          4       2
 //	orders of other nodes            128         64      32
 //	blobs being fetched               64         16       4
+//	the same, of up to 1 MiB         128         32       8
 //
 // Blobs are fetched at a lower priority than for the node's own clients. A job does not count as
 // running while it only waits for other nodes that make no progress (queue.go). A node reads at

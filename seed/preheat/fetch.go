@@ -11,6 +11,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
@@ -215,7 +216,7 @@ func (m *Manager) fetchBlobs(ctx context.Context, o fetchOrder, authorization st
 	var all sync.WaitGroup
 	defer all.Wait()
 	for i, l := range o.Layers {
-		release, err := m.fetches.Wait(ctx, o.Registry, o.imageKey())
+		release, err := m.slotsFor(l).Wait(ctx, o.Registry, o.imageKey())
 		if err != nil {
 			return
 		}
@@ -228,6 +229,14 @@ func (m *Manager) fetchBlobs(ctx context.Context, o fetchOrder, authorization st
 			m.fetchBlob(ctx, want, attempts, o.fromOwner, func(r report) { r.Layer = i; tell(r) })
 		})
 	}
+}
+
+// slotsFor returns the slots that limit the fetch of a blob.
+func (m *Manager) slotsFor(l Layer) *share.Slots {
+	if l.Size > 0 && l.Size <= smallBlob {
+		return m.small
+	}
+	return m.fetches
 }
 
 // fetchBlob fetches one blob, with retries. Credentials that have expired are replaced by the

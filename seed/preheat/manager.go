@@ -50,6 +50,12 @@ const (
 	maxAllFetches   = 64
 	maxFetches      = 16 // for each registry
 	maxImageFetches = 4
+
+	// The same for blobs of up to smallBlob bytes. Their time is mostly the wait for a response.
+	smallBlob            = 1 << 20
+	maxAllSmallFetches   = 128
+	maxSmallFetches      = 32 // for each registry
+	maxImageSmallFetches = 8
 )
 
 // Config configures a Manager. Its functions must be safe for concurrent use.
@@ -93,6 +99,7 @@ type Manager struct {
 	inbound *share.Slots   // streams of other nodes, by peer
 	orders  *share.Slots   // orders of other nodes, by registry and image
 	fetches *share.Slots   // blobs, by registry and image
+	small   *share.Slots   // small blobs, likewise
 	queries *share.Slots   // questions about jobs of other nodes, by owner
 	peers   peerLimit      // nodes that work for own jobs
 	woken   chan struct{}  // capacity 1: a queued job may be able to start
@@ -122,6 +129,7 @@ func New(cfg Config, h host.Host, o Origin, b Blobs) (*Manager, error) {
 		inbound:    share.New(maxInbound, maxPeerInbound),
 		orders:     share.New(maxAllOrders, maxOrders, maxImageOrders),
 		fetches:    share.New(maxAllFetches, maxFetches, maxImageFetches),
+		small:      share.New(maxAllSmallFetches, maxSmallFetches, maxImageSmallFetches),
 		queries:    share.New(maxQueries, maxPeerInbound),
 		woken:      make(chan struct{}, 1),
 		progressed: lrucache.New[string, time.Time](maxProgressed),

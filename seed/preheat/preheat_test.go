@@ -535,7 +535,7 @@ func TestLimits(t *testing.T) {
 				n.await(t, id)
 			}
 		}
-		if n.blobs.peak > maxFetches {
+		if n.blobs.peak > maxSmallFetches {
 			t.Errorf("%d blobs at a time", n.blobs.peak)
 		}
 		entries, err := os.ReadDir(n.dir)

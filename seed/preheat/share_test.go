@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,7 +21,7 @@ func (r *testOrigin) pushHanging(t *testing.T, name string) Image {
 	t.Helper()
 	i := image(t, name)
 	var layers []descriptor
-	for n := range 2 * maxFetches {
+	for n := range 2 * maxSmallFetches {
 		layers = append(layers, descriptor{"mediaType": types.OCILayer, "digest": digest.FromString(fmt.Sprint(name, n)), "size": hangingSize})
 	}
 	r.PushManifest(i.Ref.String(), i.Tag, string(types.OCIManifestSchema1), r.push("other", "", types.OCIManifestSchema1, descriptor{"layers": layers}).Data)
@@ -39,6 +40,25 @@ func (s *testNode) wantPrompt(t *testing.T, scope Scope) {
 	time.Sleep(5 * time.Second)
 	if j, err := s.Get(t.Context(), id); err != nil || j.State != Succeeded {
 		t.Errorf("the healthy job is %s: %q, %v", j.State, j.Reason, err)
+	}
+}
+
+func TestMoreSmallBlobsThanLargeOnesAreFetchedAtOnce(t *testing.T) {
+	for size, want := range map[int64]int32{smallBlob: maxImageSmallFetches, smallBlob + 1: maxImageFetches, -1: maxImageFetches} {
+		synctest.Test(t, func(t *testing.T) {
+			n := startNodes(t, newOrigin(t), nodeSpec{"east", true})[0]
+			var begun atomic.Int32
+			n.blobs.hangs = func(Want) bool { begun.Add(1); return true }
+			o := fetchOrder{Ref: oci.Ref{Registry: "r.example", Repository: "app"}}
+			for i := range 2 * want {
+				o.Layers = append(o.Layers, Layer{Digest: digest.FromString(fmt.Sprint(i)), Size: size})
+			}
+			go n.fetchBlobs(t.Context(), o, "", func(report) {})
+			synctest.Wait()
+			if begun.Load() != want {
+				t.Errorf("%d blobs of %d bytes at once, want %d", begun.Load(), size, want)
+			}
+		})
 	}
 }
 
