@@ -13,6 +13,9 @@ const (
 	copyBuffers = 64
 )
 
+// buffers lets the many small files of a model use the same few buffers.
+var buffers = sync.Pool{New: func() any { return new([copyBuffer]byte) }}
+
 // copyBody copies the body of a response to w and to h, which may be nil. It reads, writes and
 // hashes in parallel. Unless w fails, both have got the same total bytes when it returns, so that
 // another attempt can continue there.
@@ -23,7 +26,7 @@ func (j *Job) copyBody(ctx context.Context, w io.Writer, h hash.Hash, body io.Re
 	// The buffers circle through these channels. Each has room for all, so no send blocks.
 	free, read, written := make(chan []byte, copyBuffers), make(chan []byte, copyBuffers), make(chan []byte, copyBuffers)
 	for range copyBuffers {
-		free <- nil // allocated on first use: most small files need only one
+		free <- nil // taken on first use: most small files need only one
 	}
 	var stages sync.WaitGroup
 	var readErr error
@@ -40,6 +43,10 @@ func (j *Job) copyBody(ctx context.Context, w io.Writer, h hash.Hash, body io.Re
 		}
 	})
 	for buf := range read {
+		if len(buf) == 0 {
+			free <- buf
+			continue
+		}
 		if _, err = w.Write(buf); err != nil {
 			cancel()
 			break
@@ -50,6 +57,12 @@ func (j *Job) copyBody(ctx context.Context, w io.Writer, h hash.Hash, body io.Re
 	}
 	close(written)
 	stages.Wait()
+	close(free)
+	for buf := range free {
+		if buf != nil {
+			buffers.Put((*[copyBuffer]byte)(buf[:copyBuffer]))
+		}
+	}
 	if err != nil {
 		return total, err
 	}
@@ -71,16 +84,14 @@ func (j *Job) readBody(ctx context.Context, body io.Reader, free <-chan []byte, 
 			return ctx.Err()
 		}
 		if buf == nil {
-			buf = make([]byte, size)
+			buf = buffers.Get().(*[copyBuffer]byte)[:]
 		}
 		n, err := body.Read(buf[:size])
 		if j.Limit != nil && j.Limit.WaitN(ctx, n) != nil {
 			<-ctx.Done() // its deadline is too early for this wait
 			return ctx.Err()
 		}
-		if n > 0 || err == nil {
-			read <- buf[:n]
-		}
+		read <- buf[:n]
 		if err == io.EOF {
 			return nil
 		}
