@@ -164,7 +164,7 @@ func (m *Model) header() http.Header {
 // request returns what a modelSource needs to find f.
 func (m *Model) request(r revision, f hub.Listed) File {
 	at := "/" + strings.TrimPrefix(r.repository, "models/") + "/resolve/" + r.commit + "/" + (&url.URL{Path: f.Path}).EscapedPath()
-	return File{URL: at, Header: m.header(), version: f.SHA256}
+	return File{URL: at, Header: m.header(), version: f.SHA256, small: f.Size <= smallFile}
 }
 
 // verifySmall checks a file against its git object ID, and deletes it if it is wrong. A hub may

@@ -79,6 +79,14 @@ func TestSmallFilesComeTogetherUnderOneBar(t *testing.T) {
 	}
 }
 
+func TestSmallFileCostsOneRequest(t *testing.T) {
+	m := newTestModel(t, manyFiles(3))
+	must(t, m.Run(t.Context()))
+	if got := m.server.Requests(); got["resolve"] != 3 {
+		t.Errorf("requests for three files: %v", got)
+	}
+}
+
 func TestFailedFileEndsTheOthers(t *testing.T) {
 	m := newTestModel(t, manyFiles(20))
 	var mended atomic.Bool

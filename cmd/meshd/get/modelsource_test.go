@@ -28,7 +28,7 @@ func TestModelOutlivesNode(t *testing.T) {
 		{"dies in a file", "GET /hf/org", "0123", 1000, 11},
 		{"dies between files", "b.bin", "", 1000, 5},
 		{"restarts in a file", "GET /hf/org", "0123", 3, 0},
-		{"is back after the list", "/tree/", "", 2, 0},
+		{"is back after the list", "/tree/", "", 1, 0},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
