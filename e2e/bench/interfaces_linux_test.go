@@ -22,6 +22,7 @@ func BenchmarkInterfaces(b *testing.B) {
 		{name: "WarmGateway", what: "gateway, cached files of %d KiB", sizes: kib, run: warmGateway, reference: "nginx"},
 		{name: "ColdModel", what: "a new model of %d small files", sizes: [2]int{100, 1000}, run: coldModel, reference: "nginx"},
 		{name: "WarmModel", what: "a cached model of %d small files", sizes: [2]int{100, 1000}, run: warmModel, reference: "nginx"},
+		{name: "GetWarmModel", what: "meshd get of %d cached files, the command alone", sizes: [2]int{100, 1000}, run: getWarmModel, reference: "curl"},
 		{name: "PreheatImage", what: "preheat of %d tiny layers", sizes: [2]int{100, 1000}, run: preheatImage, reference: "a pull through nginx"},
 		{name: "PreheatModel", what: "preheat of %d small files from a far hub", sizes: [2]int{20, 200}, run: preheatModel, reference: "eight connections", byClock: true},
 		{name: "Monitoring", what: "20 times /metrics and /v1/status, with %d blobs", sizes: [2]int{500, 5000}, run: monitoring, reference: "an empty cache"},
@@ -76,6 +77,22 @@ func warmModel(g *rig, count int) {
 	g.warm(func(s server) error { return s.download("/hf", files) })
 }
 
+// getWarmModel compares `meshd get` with curl, which neither verifies nor syncs. Both read the node.
+func getWarmModel(g *rig, count int) {
+	harness.NeedPrograms(g.b, "curl")
+	name, files := g.newModel(count)
+	g.get("hf://" + name)
+	args := []string{"-sSf", "--parallel", "--parallel-max", "8", "--remote-name-all"}
+	for _, f := range files {
+		args = append(args, g.meshd.url+"/hf"+f.path)
+	}
+	for g.b.Loop() {
+		curl := exec.Command("curl", args...)
+		curl.Dir = g.b.TempDir()
+		g.note(g.get("hf://"+name), g.command(curl))
+	}
+}
+
 // preheat returns what it costs the node to preheat an image or a model.
 func (g *rig) preheat(what string) cost {
 	return g.measure(g.meshd, func(server) error {
@@ -97,7 +114,7 @@ func preheatModel(g *rig, count int) {
 	g.hub.Distance = hubDistance
 	for g.b.Loop() {
 		name, files := g.newModel(count)
-		g.note(g.preheat("hf://"+name), g.downloadFromHub(files))
+		g.note(g.preheat("hf://"+name), g.downloadFromHub(name, files))
 	}
 }
 

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"errors"
 	"path/filepath"
 	"testing"
 	"time"
@@ -17,8 +18,8 @@ const (
 // BenchmarkSmallJobs measures the work of a host that starts many pods, or gets many small files.
 func BenchmarkSmallJobs(b *testing.B) {
 	runJobs(b, []job{
-		{name: "Manifest", what: "500 GETs of a cached manifest of %d layers", sizes: [2]int{1, 10}, run: cachedManifest, reference: "nginx", atMost: 5},
-		{name: "LongManifest", what: "500 GETs of a cached manifest of %d layers", sizes: [2]int{127, 1270}, run: cachedManifest, reference: "nginx", atMost: 5},
+		{name: "Manifest", what: "500 GETs of a cached manifest, layers: %d", sizes: [2]int{1, 10}, run: cachedManifest, reference: "nginx", atMost: 5},
+		{name: "LongManifest", what: "500 GETs of a cached manifest, layers: %d", sizes: [2]int{127, 1270}, run: cachedManifest, reference: "nginx", atMost: 5},
 		{name: "Burst", what: "%d images at once from a peer, both nodes", sizes: [2]int{20, 200}, run: burstFromPeer, reference: "nginx", atMost: 8, peers: 1},
 		{name: "TinyLayers", what: "%d tiny layers from the registry", sizes: [2]int{127, 1270}, run: tinyLayers, reference: "nginx", atMost: 5},
 		{name: "Tag", what: "500 HEADs of a tag, among %d images", sizes: [2]int{10, 100}, run: headOfTag, reference: "nginx", atMost: 5},
@@ -69,12 +70,16 @@ func getModel(g *rig, count int) {
 	g.hub.Distance = hubDistance
 	for g.b.Loop() {
 		name, files := g.newModel(count)
-		g.note(g.get("hf://"+name), g.downloadFromHub(files))
+		g.note(g.get("hf://"+name), g.downloadFromHub(name, files))
 	}
 }
 
-func (g *rig) downloadFromHub(files []resource) cost {
-	return g.measure(server{url: g.hub.URL, client: g.nginx.client}, func(s server) error { return s.download("", files) })
+// downloadFromHub lists a model and downloads its files, without a node.
+func (g *rig) downloadFromHub(name string, files []resource) cost {
+	list := []resource{{"/api/models/" + name + "/revision/main", -1}, {"/api/models/" + name + "/tree/main?recursive=true", -1}}
+	return g.measure(server{url: g.hub.URL, client: g.nginx.client}, func(s server) error {
+		return errors.Join(each(1, list, s.get), s.download("", files))
+	})
 }
 
 func getImage(g *rig, layers int) {
