@@ -74,9 +74,6 @@ func drawBurst(seed uint64) burst {
 		count, largest = oneOf(30, 60), oneOf(400*kib, 800*kib)
 		b.mbits = oneOf(4, 8, 16)
 	}
-	if b.source == limitedPeer { // these take longest to play
-		count = min(count, 100)
-	}
 	spread := time.Duration(oneOf(0, 1, 6)) * time.Second
 	var blobs, bytes int
 	for len(b.pods) < count && blobs < maxBurstBlobs && bytes < maxBurstBytes {
