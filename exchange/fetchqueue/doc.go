@@ -11,7 +11,8 @@
 //     for a far larger one.
 //   - One registry gets only a share of a lane's places, and one repository a share of those.
 //   - If all blobs of a registry in a lane stand still, they lose their places. Their fetches go on.
-//   - A blob starts without a free place before its client would time out.
+//   - A blob starts without a free place before its client would time out. The rest of its image
+//     then does not wait either.
 //
 // queue.go has the Queue, and lane.go chooses who gets a place.
 package fetchqueue

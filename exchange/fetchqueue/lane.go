@@ -23,13 +23,13 @@ const (
 // places says how many blobs of a lane are fetched at a time.
 type places struct{ all, registry, repository int }
 
-// lanes has the lanes for manifests, and for small, medium and large blobs. Small blobs get the most
-// places, because they spend their time waiting for round trips.
+// lanes has the lanes for manifests, and for small, medium and large blobs. Manifests need few
+// places because they end at once, and large blobs because each uses several connections.
 type lanes [4]*lane
 
 func newLanes() (ls lanes) {
 	few, many := places{all: 24, registry: 16, repository: 12}, places{all: 48, registry: 32, repository: 24}
-	for i, p := range []places{few, many, few, few} {
+	for i, p := range []places{few, many, many, few} {
 		ls[i] = &lane{places: p, registries: make(map[string]*registry)}
 	}
 	return ls

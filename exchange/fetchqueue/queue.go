@@ -32,6 +32,11 @@ type image struct {
 	id uint32
 }
 
+func imageOf(r fetch.Request) image { return image{r.Ref, r.Position.Image} }
+
+// overdue is the rank of an image that has waited for as long as its client can. All others are higher.
+const overdue = 0
+
 // New returns an empty queue.
 func New() *Queue {
 	return &Queue{lanes: newLanes(), blobs: make(map[digest.Digest]*blob), ranks: lrucache.New[image, uint64](maxImages)}
@@ -46,11 +51,20 @@ func (q *Queue) Wait(ctx context.Context, name digest.Digest, r fetch.Request, m
 	case <-b.turn:
 	case <-ctx.Done():
 	case <-time.After(maxWait):
-		q.mu.Lock()
-		b.start()
-		q.mu.Unlock()
+		q.startOverdue(b, r)
 	}
 	return func() { q.leave(b) }
+}
+
+// startOverdue starts a blob without a free place. The later layers of its image will not wait, or
+// the pull would lose that much time again for each of them.
+func (q *Queue) startOverdue(b *blob, r fetch.Request) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	b.start()
+	if r.Position.Number > 0 {
+		q.ranks.Add(imageOf(r), overdue)
+	}
 }
 
 func (q *Queue) join(name digest.Digest, r fetch.Request) *blob {
@@ -63,6 +77,9 @@ func (q *Queue) join(name digest.Digest, r fetch.Request) *blob {
 		q.lanes.of(r).add(b, r.Registry)
 	}
 	b.clients++
+	if b.rank == overdue {
+		b.start()
+	}
 	if b.state == waiting && q.watcher == nil {
 		q.watcher = time.AfterFunc(watchInterval, q.watch)
 	}
@@ -72,12 +89,11 @@ func (q *Queue) join(name digest.Digest, r fetch.Request) *blob {
 // rankOf returns a number that is lower for the blobs of an image that has come earlier. The caller
 // holds q.mu.
 func (q *Queue) rankOf(r fetch.Request) uint64 {
-	key := image{r.Ref, r.Position.Image}
-	rank, known := q.ranks.Get(key)
+	rank, known := q.ranks.Get(imageOf(r))
 	if !known {
 		q.last++
 		rank = q.last
-		q.ranks.Add(key, rank)
+		q.ranks.Add(imageOf(r), rank)
 	}
 	return rank
 }

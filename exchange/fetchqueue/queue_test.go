@@ -79,9 +79,9 @@ func TestOthersDoNotWaitForAFullShare(t *testing.T) {
 		"another registry":           {crowd: layer("a", "", 1), other: layer("b", "other", 1), begun: 32},
 		"another repository":         {crowd: layer("a", "one", 1), other: layer("a", "other", 1), begun: 24},
 		"a manifest":                 {crowd: layer("a", "", 1), other: manifest, begun: 32},
-		"a small blob":               {crowd: layer("a", "", smallBytes), other: layer("a", "other", 1), begun: 16},
+		"a small blob":               {crowd: layer("a", "", smallBytes), other: layer("a", "other", 1), begun: 32},
 		"a medium blob among large":  {crowd: layer("a", "", largeBytes), other: layer("a", "other", smallBytes), begun: 16},
-		"a small blob among unsized": {crowd: layer("a", "", -1), other: layer("a", "other", 1), begun: 16},
+		"a small blob among unsized": {crowd: layer("a", "", -1), other: layer("a", "other", 1), begun: 32},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -174,6 +174,25 @@ func TestWaitEnds(t *testing.T) {
 	}
 }
 
+func TestImageWaitsItsFullTimeOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := New()
+		crowd := askMany(t, q, 32, layer("a", "", 1))
+		q.Started(crowd[0].name, flowing)
+		r := layer("a", "late", 1)
+		r.Position = fetch.Position{Image: 1, Number: 1}
+		ask(t.Context(), q, "first layer", r, time.Minute)
+		synctest.Sleep(time.Minute)
+		if !ask(t.Context(), q, "second layer", r, time.Minute).began.Load() {
+			t.Error("the image waits again")
+		}
+		r.Position.Image++
+		if ask(t.Context(), q, "layer of another image", r, time.Minute).began.Load() {
+			t.Error("another image of the repository does not wait")
+		}
+	})
+}
+
 // Whatever clients and fetches do, no limit is exceeded, no place stays free while a blob may take it,
 // and nothing is left at the end.
 func TestLimitsHoldAndNoPlaceIsLost(t *testing.T) {
@@ -184,7 +203,7 @@ func TestLimitsHoldAndNoPlaceIsLost(t *testing.T) {
 			for range rapid.IntRange(1, 12).Draw(t, "steps") {
 				registry := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "registry")
 				repository := rapid.SampledFrom([]string{"x", "y", "z"}).Draw(t, "repository")
-				r := layer(registry, repository, rapid.SampledFrom([]int64{1, smallBytes}).Draw(t, "size"))
+				r := layer(registry, repository, rapid.SampledFrom([]int64{1, largeBytes}).Draw(t, "size"))
 				for i := range rapid.IntRange(0, 30).Draw(t, "blobs") { // later steps ask for the same blobs
 					clients = append(clients, ask(context.Background(), q, fmt.Sprint(r, i), r, time.Hour))
 				}
