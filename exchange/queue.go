@@ -19,5 +19,10 @@ func (x *Exchange) AwaitTurn(ctx context.Context, q fetch.Request, maxWait time.
 	if len(q.Ranges) > 0 || x.pulls.get(name) != nil || x.Has(q) {
 		return func() {}
 	}
-	return x.pulls.queue.Wait(ctx, blobid.Of(name), q, maxWait)
+	began := time.Now()
+	leave = x.pulls.queue.Wait(ctx, blobid.Of(name), q, maxWait)
+	delivery := DeliveryOf(ctx)
+	delivery.Open(began)
+	delivery.Add(Supplier{Source: fromQueue}, 0, time.Since(began))
+	return leave
 }

@@ -12,6 +12,7 @@ import (
 const (
 	fromNoAnswer = "no_answer" // a peer that was lost during the wait
 	fromPeers    = "peers"     // the mesh, before the registry was asked
+	fromQueue    = "queue"     // other blobs of this node, which had their turn first
 )
 
 // lossSpread is how much time may pass between noticing the losses of hosts that vanished together.

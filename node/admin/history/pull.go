@@ -75,7 +75,7 @@ type Pull struct {
 
 // Wait is how long a client has waited for the bytes of a registry, or of a peer.
 type Wait struct {
-	Source  string  `json:"source"`         // zone, other_zone, origin, no_answer or peers; "" if the bytes never came
+	Source  string  `json:"source"`         // zone, other_zone, origin, no_answer, peers or queue; "" if the bytes never came
 	Host    string  `json:"host,omitempty"` // name or id of the peer
 	Seconds float64 `json:"seconds"`
 }

@@ -280,7 +280,7 @@ async function refreshPast() {
 }
 
 function drawPast() {
-  const waits = { zone: "this zone", other_zone: "other zones", origin: "the registry", peers: "peers (not delivered)", "": "missing data" };
+  const waits = { zone: "this zone", other_zone: "other zones", origin: "the registry", peers: "peers (not delivered)", queue: "queue", "": "missing data" };
   const bad = (p) => ["failed", "refused", "bypassed"].includes(p.result);
   const unchecked = (p) => `${p.result === "ok" ? "" : `${p.result}, `}unchecked${p.record_age_seconds ? ` (record ${duration(p.record_age_seconds)} old)` : ""}`;
   table("past", headOf("Image", "Result", "Started", "Took", "Client got", "Waited for"), past.filter((p) => bad(p) || !byId("only-failed").checked).map((p) => element("tr", {},
