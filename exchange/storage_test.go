@@ -76,8 +76,10 @@ func TestCompleteBlobStaysUntilCoreKnows(t *testing.T) {
 		}
 		defer st.Close()
 		p := newPull(d, nil)
+		table := newPulls()
+		table.active[d] = p
 		s := &storage{
-			store: st, pulls: &pulls{active: map[digest.Digest]*pull{d: p}},
+			store: st, pulls: &table,
 			inbox: inbox{events: make(chan swarm.Event)}, disk: diskHealth{store: st},
 		}
 		if err := p.beginPartial(st, int64(len(data)), false); err != nil {
