@@ -24,14 +24,14 @@ type Keeper interface {
 }
 
 // NewKeeper returns a Keeper for a blob of q.Size bytes. It returns nil if the store has the blob
-// already, or has no room for it.
+// already, or has no room for it beside the blobs of other keepers.
 func (x *Exchange) NewKeeper(q fetch.Request) Keeper {
-	if x.Has(q) || !x.HasRoom([]fetch.Request{q}) {
+	if x.Has(q) {
 		return nil
 	}
-	spool, err := x.store.NewSpool()
+	spool, err := x.store.NewSpoolForClient(max(q.Size, 0))
 	if err != nil {
-		log.Warnw("cannot store a blob that is passed on", "blob", q.Digest, "err", err)
+		log.Infow("cannot store a blob that is passed on", "blob", q.Digest, "err", err)
 		return nil
 	}
 	return &keeper{x: x, want: demand{Request: q}.forHandle(), spool: spool}

@@ -16,7 +16,8 @@ type Spool struct {
 	name    string // in trash/, so that Open removes it after a crash
 	data    file
 	written checksums
-	kept    bool // the file belongs to a blob now
+	claimed int64 // its share of Store.spoolClaims
+	kept    bool  // the file belongs to a blob now
 }
 
 // NewSpool creates an empty spool.
@@ -37,6 +38,21 @@ func (s *Store) NewSpool() (p *Spool, err error) {
 		return nil, noSpace(err)
 	}
 	return &Spool{s: s, name: name, data: data}, nil
+}
+
+// NewSpoolForClient is NewSpool for a blob of a known size that a client of this host writes to the disk
+// too. It returns ErrNoSpace unless the blobs of all such spools fit together, as in FitsForClient.
+func (s *Store) NewSpoolForClient(size int64) (p *Spool, err error) {
+	err = s.FitsForClient(s.spoolClaims.Add(size))
+	if err == nil {
+		p, err = s.NewSpool()
+	}
+	if err != nil {
+		s.spoolClaims.Add(-size)
+		return nil, err
+	}
+	p.claimed = size
+	return p, nil
 }
 
 // Write appends b. It evicts blobs to make room, and returns ErrNoSpace if that is not enough.
@@ -139,6 +155,8 @@ func (p *Spool) moveTo(e *entry) (err error) {
 
 // Close closes the spool and, unless Keep has given it to a blob, deletes it.
 func (p *Spool) Close() error {
+	p.s.spoolClaims.Add(-p.claimed)
+	p.claimed = 0
 	if !p.kept {
 		p.s.remove(p.name)
 	}

@@ -215,3 +215,20 @@ func TestSpoolWithOtherBytesIsNotCommitted(t *testing.T) {
 		t.Errorf("the store has %+v", info)
 	}
 }
+
+func TestSpoolsForClientsShareTheCapacity(t *testing.T) {
+	s, _ := spoolStore(t, 30*kib)
+	first, err := s.NewSpoolForClient(20 * kib)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.NewSpoolForClient(20 * kib); !errors.Is(err, ErrNoSpace) {
+		t.Errorf("a second spool: %v", err)
+	}
+	first.Close()
+	second, err := s.NewSpoolForClient(20 * kib)
+	if err != nil {
+		t.Fatalf("after the first spool has gone: %v", err)
+	}
+	second.Close()
+}

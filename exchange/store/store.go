@@ -39,8 +39,9 @@ type Store struct {
 	committed  chan struct{}       // signals a new blob to runBorrowing
 	// syncFailed is set when a sync in Run fails, and cleared when a sync in Commit succeeds.
 	// Nothing is postponed while it is set, so that callers get the errors of a broken disk.
-	syncFailed atomic.Bool
-	pinsDue    atomic.Bool // Run has to call copyPinned
+	syncFailed  atomic.Bool
+	spoolClaims atomic.Int64 // bytes of the spools of NewSpoolForClient
+	pinsDue     atomic.Bool  // Run has to call copyPinned
 
 	// beginning is held during Begin and Put, so that Put finds a blob's Partial either open or
 	// not begun. Taken before all other locks.
