@@ -98,7 +98,7 @@ func (t *pulls) getOrStart(d digest.Digest) *pull {
 		p = newPull(d, t.closing[id])
 		p.trace = t.traces.Blob(contentOf(d))
 		t.active[id] = p
-		t.queue.Started(id, p.bytesIn.fromNetwork)
+		t.queue.Started(id)
 	}
 	return p
 }

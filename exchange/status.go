@@ -154,8 +154,6 @@ func (a *account) sources() Sources {
 	return Sources{Disk: a.disk.Load(), Zone: a.zone.Load(), OtherZone: a.otherZone.Load(), Origin: a.origin.Load()}
 }
 
-func (a *account) fromNetwork() int64 { return a.zone.Load() + a.otherZone.Load() + a.origin.Load() }
-
 // peer returns the counter for a peer: that of all peers in this node's zone if sameZone is true,
 // else that of all peers in other zones.
 func (a *account) peer(sameZone bool) *atomic.Int64 {

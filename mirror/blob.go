@@ -138,7 +138,9 @@ func (d *delivery) Open(q fetch.Request) (send.Content, error) {
 	if d.rq.client != hostmirrors.NoRuntime {
 		q.From |= fetch.HostMirrors // the client would ask them by itself
 	}
-	d.awaitTurn(q)
+	if err := d.awaitTurn(q); err != nil {
+		return nil, err
+	}
 	d.followed.allowed() // only now is it known whether the repository is public
 	blob, err := d.m.content.Open(d.r.Context(), content.Read{
 		Request:          q,

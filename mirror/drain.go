@@ -28,9 +28,12 @@ var cannotResume = regexp.MustCompile(`^containers/5\.(1?\d|2[0-3])\b`)
 
 // drain knows whether pulls or pushes are under way. It is safe for concurrent use.
 type drain struct {
-	mu         sync.Mutex
-	started    bool // by Drain
-	restarting bool // by DrainForRestart
+	stopping context.Context // ends at Drain or DrainForRestart
+	stop     context.CancelFunc
+
+	mu         sync.Mutex // guards the fields below
+	started    bool       // by Drain
+	restarting bool       // by DrainForRestart
 	// expected has the parts that clients have not requested yet, of the manifests that they have
 	// got. A client never requests the parts that it has already.
 	expected map[digest.Digest]struct{}
@@ -97,6 +100,7 @@ func (m *Mirror) Drain() {
 	m.drain.mu.Lock()
 	defer m.drain.mu.Unlock()
 	m.drain.started = true
+	m.drain.stop()
 }
 
 // DrainForRestart is like Drain, but refuses only clients that could not resume at the next process.
@@ -104,6 +108,7 @@ func (m *Mirror) DrainForRestart() {
 	m.drain.mu.Lock()
 	defer m.drain.mu.Unlock()
 	m.drain.restarting = true
+	m.drain.stop()
 }
 
 // Finish waits until clients have finished the pulls and pushes that have begun, or until ctx ends.

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -48,12 +49,13 @@ func New(cfg Config, from Registries) *Mirror {
 	resolver := names.New(cfg.forNames(), from)
 	from.WatchRefusals(resolver.Overhear)
 	layers := newPositions()
+	stopping, stop := context.WithCancel(context.Background())
 	return &Mirror{
 		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), choices: newRepositoryChoices(),
 		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(),
 		positions: layers, prefetcher: newPrefetcher(resolver, layers), limitChecks: newLimitChecks(),
 		lateErrors: newLateErrors(), failovers: newFailovers(), pauses: newHeaderPauses(), content: content.NewReader(),
-		withheld: newWithheld404s(), logins: newLogins(cfg, from),
+		withheld: newWithheld404s(), logins: newLogins(cfg, from), drain: drain{stopping: stopping, stop: stop},
 	}
 }
 

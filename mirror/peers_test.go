@@ -215,8 +215,8 @@ func TestManifestsTimeInTheQueueDoesNotCount(t *testing.T) {
 		peers.queued = time.Hour
 		start := time.Now()
 		rec := w.do("GET", appPath+"manifests/latest")
-		if took := time.Since(start); rec.Code != 200 || took != 12*time.Second {
-			t.Errorf("%d after %v, want 10 s in the queue and 2 s for the mesh", rec.Code, took)
+		if took := time.Since(start); rec.Code != 200 || took != 7*time.Second {
+			t.Errorf("%d after %v, want 5 s in the queue and 2 s for the mesh", rec.Code, took)
 		}
 	})
 }

@@ -13,33 +13,26 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// maxImages is how many images keep their rank while none of their blobs is in the queue.
+// maxImages is how many images are remembered between the requests for their layers.
 const maxImages = 4096
 
 // Queue has the blobs that wait for a place, and those that have one. It is safe for concurrent use.
 type Queue struct {
-	mu      sync.Mutex // guards the fields below, the lanes and the blobs
-	lanes   lanes
-	blobs   map[digest.Digest]*blob
-	ranks   *lru.Cache[image, uint64]
-	last    uint64      // the rank of the latest image
-	watcher *time.Timer // runs while blobs wait; else nil
+	mu       sync.Mutex       // guards the fields below, and all lines, images and blobs
+	lines    map[string]*line // of the registries with a blob that waits or runs
+	blobs    map[digest.Digest]*blob
+	images   *lru.Cache[imageKey, *image]
+	lastRank uint64
 }
 
-// image identifies the layers of one image, or all other blobs of a repository.
-type image struct {
+type imageKey struct {
 	oci.Ref
-	id uint32
+	id uint32 // as in fetch.Position
 }
-
-func imageOf(r fetch.Request) image { return image{r.Ref, r.Position.Image} }
-
-// overdue is the rank of an image that has waited for as long as its client can. All others are higher.
-const overdue = 0
 
 // New returns an empty queue.
 func New() *Queue {
-	return &Queue{lanes: newLanes(), blobs: make(map[digest.Digest]*blob), ranks: lrucache.New[image, uint64](maxImages)}
+	return &Queue{lines: make(map[string]*line), blobs: make(map[digest.Digest]*blob), images: lrucache.New[imageKey, *image](maxImages)}
 }
 
 // Wait returns when the blob with the given name may be fetched for a request: when it has a place,
@@ -51,20 +44,9 @@ func (q *Queue) Wait(ctx context.Context, name digest.Digest, r fetch.Request, m
 	case <-b.turn:
 	case <-ctx.Done():
 	case <-time.After(maxWait):
-		q.startOverdue(b, r)
+		q.startOverdue(b)
 	}
 	return func() { q.leave(b) }
-}
-
-// startOverdue starts a blob without a free place. The later layers of its image will not wait, or
-// the pull would lose that much time again for each of them.
-func (q *Queue) startOverdue(b *blob, r fetch.Request) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	b.start()
-	if r.Position.Number > 0 {
-		q.ranks.Add(imageOf(r), overdue)
-	}
 }
 
 func (q *Queue) join(name digest.Digest, r fetch.Request) *blob {
@@ -72,56 +54,84 @@ func (q *Queue) join(name digest.Digest, r fetch.Request) *blob {
 	defer q.mu.Unlock()
 	b := q.blobs[name]
 	if b == nil {
-		b = &blob{name: name, repository: r.Repository, rank: q.rankOf(r), turn: make(chan struct{})}
+		b = &blob{name: name, line: q.lineOf(r.Registry), image: q.imageOf(r), turn: make(chan struct{})}
 		q.blobs[name] = b
-		q.lanes.of(r).add(b, r.Registry)
+		b.line.add(b)
 	}
 	b.clients++
-	if b.rank == overdue {
-		b.start()
-	}
-	if b.state == waiting && q.watcher == nil {
-		q.watcher = time.AfterFunc(watchInterval, q.watch)
-	}
 	return b
 }
 
-// rankOf returns a number that is lower for the blobs of an image that has come earlier. The caller
-// holds q.mu.
-func (q *Queue) rankOf(r fetch.Request) uint64 {
-	rank, known := q.ranks.Get(imageOf(r))
-	if !known {
-		q.last++
-		rank = q.last
-		q.ranks.Add(imageOf(r), rank)
+// lineOf returns the line of a registry, which may be new. The caller holds q.mu.
+func (q *Queue) lineOf(registry string) *line {
+	l := q.lines[registry]
+	if l == nil {
+		l = &line{registry: registry}
+		l.timer = time.AfterFunc(slowTime, func() {
+			q.mu.Lock()
+			defer q.mu.Unlock()
+			l.fill()
+		})
+		q.lines[registry] = l
 	}
-	return rank
+	return l
+}
+
+// imageOf returns the image of a request's blob, which may be new. The caller holds q.mu.
+func (q *Queue) imageOf(r fetch.Request) *image {
+	if r.Kind == fetch.Manifest {
+		return &image{}
+	}
+	q.lastRank++
+	fresh := &image{rank: q.lastRank}
+	if r.Position.Number == 0 {
+		return fresh
+	}
+	known, ok, _ := q.images.PeekOrAdd(imageKey{r.Ref, r.Position.Image}, fresh)
+	if ok {
+		return known
+	}
+	return fresh
+}
+
+// startOverdue starts a blob without a free place. The later layers of its image will not wait, or
+// the pull would lose that much time again for each of them.
+func (q *Queue) startOverdue(b *blob) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	b.image.overdue = true
+	b.line.start(b)
 }
 
 func (q *Queue) leave(b *blob) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	b.clients--
-	if b.clients == 0 && q.blobs[b.name] == b {
+	if b.clients == 0 && !b.fetched && q.blobs[b.name] == b {
 		q.remove(b)
 	}
 }
 
-// remove forgets a blob, and gives its place to the next one. The caller holds q.mu.
+// remove forgets a blob. The caller holds q.mu.
 func (q *Queue) remove(b *blob) {
 	delete(q.blobs, b.name)
-	b.end()
-	b.registry.lane.fill()
+	l := b.line
+	l.remove(b)
+	if len(l.waiting)+len(l.running) == 0 {
+		l.timer.Stop()
+		delete(q.lines, l.registry)
+	}
 }
 
 // Started tells the queue that the fetch of a blob has begun. If that was for a peer or a job, the
-// blob's clients stop waiting. received returns how many bytes have come, and must not block.
-func (q *Queue) Started(name digest.Digest, received func() int64) {
+// blob's clients stop waiting. A fetch goes on for a while after its clients have left, so the blob
+// keeps its place until Ended.
+func (q *Queue) Started(name digest.Digest) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if b := q.blobs[name]; b != nil {
-		b.received = received
-		b.start()
+		b.fetched = true
+		b.line.start(b)
 	}
 }
 
@@ -131,29 +141,16 @@ func (q *Queue) Ended(name digest.Digest) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if b := q.blobs[name]; b != nil {
-		b.registry.movedAt = time.Now()
 		q.remove(b)
 	}
 }
 
 // Waiting returns how many blobs wait for a place.
-func (q *Queue) Waiting() int {
+func (q *Queue) Waiting() (n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.lanes.countWaiting()
-}
-
-// watch takes the places of blobs that stand still. It runs again for as long as blobs wait.
-func (q *Queue) watch() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for _, l := range q.lanes {
-		l.dropStalled()
-		l.fill()
+	for _, l := range q.lines {
+		n += len(l.waiting)
 	}
-	if q.lanes.countWaiting() == 0 {
-		q.watcher = nil
-		return
-	}
-	q.watcher.Reset(watchInterval)
+	return n
 }

@@ -25,8 +25,9 @@ type client struct {
 	left    chan struct{}
 }
 
-func layer(registry, repository string, size int64) fetch.Request {
-	return fetch.Request{Ref: oci.Ref{Registry: registry, Repository: repository}, Size: size}
+// layer returns the request for a layer of the image with the given number.
+func layer(registry string, image int) fetch.Request {
+	return fetch.Request{Ref: oci.Ref{Registry: registry, Repository: "app"}, Position: fetch.Position{Image: uint32(image), Number: 1}}
 }
 
 // ask adds a client that holds its place until it leaves. It has to be called in a synctest bubble.
@@ -50,14 +51,10 @@ func (c *client) leave() {
 	synctest.Wait()
 }
 
-// askMany adds n clients. Each blob is of another repository, unless r names one.
-func askMany(t *testing.T, q *Queue, n int, r fetch.Request) (clients []*client) {
-	for i := range n {
-		r := r
-		if r.Repository == "" {
-			r.Repository = fmt.Sprint("image", i)
-		}
-		clients = append(clients, ask(t.Context(), q, fmt.Sprint(r, i), r, time.Hour))
+// askMany adds the clients of some images of registry "a", image by image.
+func askMany(t *testing.T, q *Queue, images, layers int) (clients []*client) {
+	for i := range images * layers {
+		clients = append(clients, ask(t.Context(), q, fmt.Sprint(i), layer("a", i/layers), time.Hour))
 	}
 	return clients
 }
@@ -66,100 +63,73 @@ func countBegun(clients []*client) int {
 	return len(slices.DeleteFunc(slices.Clone(clients), func(c *client) bool { return !c.began.Load() }))
 }
 
-// flowing is the byte count of a fetch that makes progress.
-func flowing() int64 { return time.Now().UnixNano() }
-
-func TestOthersDoNotWaitForAFullShare(t *testing.T) {
-	manifest := layer("a", "other", 0)
-	manifest.Kind = fetch.Manifest
-	for name, row := range map[string]struct {
-		crowd, other fetch.Request
-		begun        int
-	}{
-		"another registry":           {crowd: layer("a", "", 1), other: layer("b", "other", 1), begun: 32},
-		"another repository":         {crowd: layer("a", "one", 1), other: layer("a", "other", 1), begun: 24},
-		"a manifest":                 {crowd: layer("a", "", 1), other: manifest, begun: 32},
-		"a small blob":               {crowd: layer("a", "", smallBytes), other: layer("a", "other", 1), begun: 32},
-		"a medium blob among large":  {crowd: layer("a", "", largeBytes), other: layer("a", "other", smallBytes), begun: 16},
-		"a small blob among unsized": {crowd: layer("a", "", -1), other: layer("a", "other", 1), begun: 32},
+// Blobs that end soon run a few dozen at a time. Slow or hanging ones get one more place for each image.
+func TestBoundOfABurst(t *testing.T) {
+	for name, row := range map[string]struct{ images, layers, atOnce, later int }{
+		"one image":        {images: 1, layers: 100, atOnce: imagePlaces, later: imagePlaces},
+		"eight images":     {images: 8, layers: 8, atOnce: places, later: places + 4},
+		"hundreds of them": {images: 200, layers: 4, atOnce: places, later: places + 192},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := New()
-				if begun := countBegun(askMany(t, q, 100, row.crowd)); begun != row.begun || q.Waiting() != 100-begun {
-					t.Errorf("%d blobs have begun and %d wait, want %d to begin", begun, q.Waiting(), row.begun)
+				crowd := askMany(t, q, row.images, row.layers)
+				if begun := countBegun(crowd[:row.atOnce]); begun != row.atOnce || q.Waiting() != len(crowd)-begun {
+					t.Errorf("%d of the first blobs have begun and %d wait, want %d to begin", begun, q.Waiting(), row.atOnce)
 				}
-				if !ask(t.Context(), q, "other", row.other, time.Hour).began.Load() {
-					t.Error("the other blob waits")
+				synctest.Sleep(6 * slowTime)
+				if begun := countBegun(crowd); begun != row.later {
+					t.Errorf("%d blobs have begun after a while, want %d", begun, row.later)
 				}
 			})
 		})
 	}
 }
 
-func TestEarlierImageGoesFirst(t *testing.T) {
+func TestOthersDoNotWaitForBlobsThatHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New()
-		crowd := askMany(t, q, 100, layer("a", "", 1))
+		askMany(t, q, 20, 20)
+		if !ask(t.Context(), q, "of another registry", layer("b", 1), time.Hour).began.Load() {
+			t.Error("another registry waits")
+		}
+		synctest.Sleep(slowTime)
+		if !ask(t.Context(), q, "of another image", layer("a", 20), time.Hour).began.Load() {
+			t.Error("another image waits")
+		}
+	})
+}
+
+func TestManifestsGoFirstAndThenEarlierImages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := New()
+		crowd := askMany(t, q, 100, 1)
 		next := ask(t.Context(), q, "next layer", crowd[0].request, time.Hour)
+		manifest := ask(t.Context(), q, "manifest", fetch.Request{Kind: fetch.Manifest, Ref: crowd[0].request.Ref}, time.Hour)
 		crowd[0].leave()
-		if !next.began.Load() || countBegun(crowd) != 32 {
-			t.Error("the place did not go to the first image's next layer")
+		if !manifest.began.Load() || next.began.Load() {
+			t.Error("the first place did not go to the manifest")
+		}
+		crowd[1].leave()
+		if !next.began.Load() || countBegun(crowd) != places {
+			t.Error("the second place did not go to the first image's next layer")
 		}
 	})
-}
-
-func TestRegistryWithFewestPlacesGoesFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := New()
-		first := askMany(t, q, 100, layer("a", "", 1))
-		askMany(t, q, 100, layer("b", "", 1))
-		third := ask(t.Context(), q, "third", layer("c", "x", 1), time.Hour)
-		if third.began.Load() {
-			t.Fatal("the lane has more places than its limit")
-		}
-		first[0].leave()
-		if !third.began.Load() {
-			t.Error("the third registry waits behind the two others")
-		}
-	})
-}
-
-func TestPlacesOfBlobsThatStandStillAreTaken(t *testing.T) {
-	for name, row := range map[string]struct {
-		oneFlows bool
-		begun    int
-	}{"all hang": {begun: 96}, "they take turns": {oneFlows: true, begun: 32}} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				q := New()
-				crowd := askMany(t, q, 100, layer("a", "", 1))
-				if row.oneFlows {
-					q.Started(crowd[0].name, flowing)
-				}
-				synctest.Sleep(stallTime + watchInterval)
-				if begun := countBegun(crowd); begun != row.begun {
-					t.Errorf("%d blobs have begun, want %d", begun, row.begun)
-				}
-			})
-		})
-	}
 }
 
 func TestWaitEnds(t *testing.T) {
 	const maxWait = time.Minute
 	for name, end := range map[string]func(q *Queue, holder, waiter *client){
 		"the client would time out":     func(*Queue, *client, *client) { time.Sleep(time.Second) },
-		"a peer has started the fetch":  func(q *Queue, _, waiter *client) { q.Started(waiter.name, flowing) },
+		"a peer has started the fetch":  func(q *Queue, _, waiter *client) { q.Started(waiter.name) },
 		"a slow client's blob is there": func(q *Queue, holder, _ *client) { q.Ended(holder.name) },
 		"another client has left":       func(_ *Queue, holder, _ *client) { holder.leave() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := New()
-				crowd := askMany(t, q, 32, layer("a", "", 1))
-				q.Started(crowd[1].name, flowing)
-				waiter := ask(t.Context(), q, "waiter", layer("a", "late", 1), maxWait)
+				crowd := askMany(t, q, places, 1)
+				waiter := ask(t.Context(), q, "waiter", crowd[1].request, maxWait)
 				synctest.Sleep(maxWait - time.Second)
 				if waiter.began.Load() {
 					t.Fatal("the blob has begun without a place")
@@ -174,36 +144,46 @@ func TestWaitEnds(t *testing.T) {
 	}
 }
 
+func TestFetchWithoutClientsKeepsItsPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := New()
+		crowd := askMany(t, q, places+1, 1)
+		q.Started(crowd[0].name)
+		crowd[0].leave()
+		if q.Waiting() != 1 {
+			t.Error("the place is free while the fetch goes on")
+		}
+		q.Ended(crowd[0].name)
+		if q.Waiting() != 0 {
+			t.Error("the place is still taken after the fetch")
+		}
+	})
+}
+
 func TestImageWaitsItsFullTimeOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New()
-		crowd := askMany(t, q, 32, layer("a", "", 1))
-		q.Started(crowd[0].name, flowing)
-		r := layer("a", "late", 1)
-		r.Position = fetch.Position{Image: 1, Number: 1}
-		ask(t.Context(), q, "first layer", r, time.Minute)
+		crowd := askMany(t, q, places, 1)
+		ask(t.Context(), q, "second layer", crowd[0].request, time.Minute)
 		synctest.Sleep(time.Minute)
-		if !ask(t.Context(), q, "second layer", r, time.Minute).began.Load() {
+		if !ask(t.Context(), q, "third layer", crowd[0].request, time.Minute).began.Load() {
 			t.Error("the image waits again")
 		}
-		r.Position.Image++
-		if ask(t.Context(), q, "layer of another image", r, time.Minute).began.Load() {
+		if ask(t.Context(), q, "layer of another image", crowd[1].request, time.Minute).began.Load() {
 			t.Error("another image of the repository does not wait")
 		}
 	})
 }
 
-// Whatever clients and fetches do, no limit is exceeded, no place stays free while a blob may take it,
-// and nothing is left at the end.
-func TestLimitsHoldAndNoPlaceIsLost(t *testing.T) {
+// Whatever clients and fetches do, the bound holds, no blob waits although it may start, and nothing is
+// left at the end.
+func TestBoundHoldsAndNoPlaceIsLost(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
 			q := New()
 			var clients []*client
-			for range rapid.IntRange(1, 12).Draw(t, "steps") {
-				registry := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "registry")
-				repository := rapid.SampledFrom([]string{"x", "y", "z"}).Draw(t, "repository")
-				r := layer(registry, repository, rapid.SampledFrom([]int64{1, largeBytes}).Draw(t, "size"))
+			for range rapid.IntRange(1, 20).Draw(t, "steps") {
+				r := layer(rapid.SampledFrom([]string{"a", "a", "b"}).Draw(t, "registry"), rapid.IntRange(0, 7).Draw(t, "image"))
 				for i := range rapid.IntRange(0, 30).Draw(t, "blobs") { // later steps ask for the same blobs
 					clients = append(clients, ask(context.Background(), q, fmt.Sprint(r, i), r, time.Hour))
 				}
@@ -215,43 +195,42 @@ func TestLimitsHoldAndNoPlaceIsLost(t *testing.T) {
 						q.Ended(c.name)
 					}
 				}
-				checkLanes(t, q)
+				synctest.Sleep(time.Duration(rapid.IntRange(0, 4).Draw(t, "pause")) * slowTime / 2)
+				checkLines(t, q)
 			}
 			for _, c := range clients {
 				c.leave()
 			}
-			for _, l := range q.lanes {
-				if l.taken != 0 || len(l.registries)+len(q.blobs) != 0 {
-					t.Errorf("%d places, %d registries and %d blobs are left", l.taken, len(l.registries), len(q.blobs))
-				}
+			if len(q.lines)+len(q.blobs) != 0 {
+				t.Errorf("%d lines and %d blobs are left", len(q.lines), len(q.blobs))
 			}
 		})
 	})
 }
 
-func checkLanes(t *rapid.T, q *Queue) {
+func checkLines(t *rapid.T, q *Queue) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, l := range q.lanes {
-		inLane := 0
-		for _, r := range l.registries {
-			inLane += len(r.running)
-			inRepository := make(map[string]int)
-			for _, b := range r.running {
-				inRepository[b.repository]++
-				if inRepository[b.repository] > l.places.repository || len(r.running) > l.places.registry {
-					t.Fatalf("%s/%s has more than its share", r.name, b.repository)
-				}
+	for _, l := range q.lines {
+		ofImage := make(map[*image]int)
+		recent := 0
+		for _, b := range l.running {
+			ofImage[b.image]++
+			if time.Since(b.began) < slowTime {
+				recent++
 			}
-			hasRoom := l.taken < l.places.all && len(r.running) < l.places.registry
-			for _, b := range r.waiting {
-				if hasRoom && inRepository[b.repository] < l.places.repository {
-					t.Fatalf("a blob of %s/%s waits although a place is free", r.name, b.repository)
-				}
+			if ofImage[b.image] > imagePlaces {
+				t.Fatal("an image has more than its share")
 			}
 		}
-		if inLane != l.taken || inLane > l.places.all {
-			t.Fatalf("%d blobs run, and %d of %d places are taken", inLane, l.taken, l.places.all)
+		if recent > places || len(l.running) > places+len(ofImage) {
+			t.Fatalf("%d blobs of %d images run, and %d have just begun", len(l.running), len(ofImage), recent)
+		}
+		for _, b := range l.waiting {
+			hasPlace := len(l.running) < places && ofImage[b.image] < imagePlaces
+			if hasPlace || recent < places && ofImage[b.image] == 0 {
+				t.Fatal("a blob waits although it may start")
+			}
 		}
 	}
 }

@@ -110,7 +110,7 @@ func (r *Resolver) fromMesh(ctx context.Context, want fetch.Request, mediaType s
 
 // maxQueueTime is how long a manifest waits for its turn. Together with maxMeshPatience, it is less
 // than the 30 s for which containerd waits for a response.
-const maxQueueTime = 10 * time.Second
+const maxQueueTime = 5 * time.Second
 
 // awaitTurn waits until the node has room to fetch a manifest. The mesh's time begins afterwards.
 func (r *Resolver) awaitTurn(ctx context.Context, ref oci.Ref, d digest.Digest) (leave func()) {
