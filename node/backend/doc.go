@@ -4,6 +4,7 @@
 //
 //	mesh.go       Mesh: the parts of the node that this package needs
 //	manifest.go   manifests for the resolver: on this disk, and through the exchange
+//	lastread.go   keeps a manifest in memory for a moment after it was read
 //	inventory.go  which blobs the mesh has, for the resolver
 //	pins.go       the pins of the store, as the resolver takes them
 //	preheat.go    images and models for package preheat

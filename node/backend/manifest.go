@@ -29,7 +29,7 @@ func (b *Mesh) Get(ref oci.Ref, d digest.Digest, private bool) (mediaType string
 	if err != nil || !b.has(fetch.Copy{Name: name, Private: private}) {
 		return "", nil, false
 	}
-	mediaType, data, ok = b.readManifest(name)
+	mediaType, data, ok = b.recentManifest(name)
 	if ok && !private {
 		b.offerManifest(ref, d, data, false)
 	}
@@ -72,6 +72,7 @@ func (b *Mesh) Put(ref oci.Ref, d digest.Digest, mediaType string, data []byte, 
 
 func (b *Mesh) putManifest(name digest.Digest, mediaType string, data []byte, private bool) error {
 	err := b.Store.Put(name, mediaType, data)
+	b.lastRead.forget(name) // its media type may have changed
 	if !private && err == nil {
 		b.Store.MarkPublic(name)
 	}

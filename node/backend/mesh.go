@@ -17,4 +17,6 @@ type Mesh struct {
 	Seeds     func() int          // how many other seeds can be used
 	Offer     func(exchange.Used) // lets the seeds copy a blob
 	Provide   func(digest.Digest) // tells the DHT that a blob is here
+
+	lastRead lastRead
 }
