@@ -5,8 +5,8 @@
 //
 // Some rules are in this package, so no simulation runs them: whether a mirror is asked first
 // (mirrors.go), whose credentials are used (origins.go, seeds.go, limitedseed.go), whether ranges are
-// a download or a repeat (leftovers.go, rangelog.go), and who gets room on the disk (prefetch.go,
-// giveway.go).
+// a download or a repeat (leftovers.go, rangelog.go), who gets room on the disk (prefetch.go,
+// giveway.go), and when a client's blob has its turn (queue.go).
 //
 // Exchange hands the core's actions to four parts, none of which knows the Exchange. downloads and
 // originReads bring pieces in, storage keeps them, and uploads sends them. All report to the core

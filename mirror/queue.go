@@ -9,11 +9,11 @@ import (
 	"github.com/meshd-project/meshd/internal/fetch"
 )
 
-// awaitTurn waits until the node has room to fetch the blob, and fails if the client leaves meanwhile.
-// That time does not count towards a failover. A stopping node has no time to lose, so it ends the wait.
+// awaitTurn waits in the node's queue of fetches, and fails if the client leaves meanwhile. The wait
+// does not count towards a failover. It ends when the node begins to stop, so that pulls finish in time.
 //
-// A request waits only once, also if it opens the blob again. It does not wait if it brings a token of
-// the registry, which could expire, and which only the client can renew.
+// A request waits only once, even if it opens the blob again. A request with the registry's own token
+// does not wait, because the token could expire and only the client can renew it.
 func (d *delivery) awaitTurn(q fetch.Request) error {
 	if d.leave != nil || isBearer(q.Authorization) {
 		return nil

@@ -110,8 +110,8 @@ func (p *Spool) Keep(d digest.Digest, pieceSize int64) (err error) {
 }
 
 // Commit stores the spool's bytes as the complete blob d, which a client of this host has got too. It
-// treats an open Partial of d as Put does. The caller has verified the bytes, so that they cost no
-// such Partial its pieces in vain. Commit returns nil if the store has the blob already.
+// treats an open Partial of d as Put does. Wrong bytes would make it discard that Partial, so the
+// caller verifies them first. Commit returns nil if the store has the blob already.
 func (p *Spool) Commit(d digest.Digest) (err error) {
 	defer describe("commit spool as", d, &err)
 	s, size := p.s, p.written.n
